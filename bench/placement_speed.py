@@ -20,17 +20,17 @@ from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.nodes import NodeSpec
 from quorate.model.records import Change, KeyValue, Position, Put
 from quorate.model.resources.workload import (
-    GroupFact,
     GroupIntent,
     GroupSpec,
-    ResourceFact,
+    GroupStatus,
     ResourceSpec,
     ResourceState,
+    ResourceStatus,
 )
 from quorate.node.service.decisions.coordinator import Coordinator
 
-NODES, GROUPS, FACTS = 64, sized(10_000, 128), sized(200, 2)
-PLACEMENT_S, LOSS_S, FACT_S = 1.5, 0.150, 0.002
+NODES, GROUPS, STATUSES = 64, sized(10_000, 128), sized(200, 2)
+PLACEMENT_S, LOSS_S, STATUS_S = 1.5, 0.150, 0.002
 
 
 class World:
@@ -95,9 +95,9 @@ class World:
         writes = []
         for group, known in self.view.assignments.items():
             now = known.record
-            resources = {r: ResourceFact(state="online") for r in self.view.resources_of[group]}
-            fact = GroupFact(group=group, incarnation=now.incarnation, number=now.number, resources=resources)
-            writes.append((keys.fact_group(now.owner, group), encode(fact)))
+            resources = {r: ResourceStatus(state="online") for r in self.view.resources_of[group]}
+            status = GroupStatus(group=group, incarnation=now.incarnation, number=now.number, resources=resources)
+            writes.append((keys.status_group(now.owner, group), encode(status)))
         self.write(writes)
         self.settle()
 
@@ -109,19 +109,19 @@ def main() -> None:
     placement_s = world.settle()
     assert len(world.view.assignments) == GROUPS, len(world.view.assignments)
     world.report_online()
-    facts = []
-    for number in range(FACTS):
+    statuses = []
+    for number in range(STATUSES):
         group = f"g{number * 37 % GROUPS:05}"
         now = world.view.assignments[group].record
-        key = keys.fact_group(now.owner, group)
+        key = keys.status_group(now.owner, group)
         state: ResourceState = "failed" if number % 2 else "online"
-        fact = decode(encode(world.view.facts[(now.owner, group)].record), GroupFact, key)
-        said = replace(fact, resources={r: ResourceFact(state=state) for r in fact.resources})
+        status = decode(encode(world.view.facts[(now.owner, group)].record), GroupStatus, key)
+        said = replace(status, resources={r: ResourceStatus(state=state) for r in status.resources})
         value = encode(said)
         began = time.perf_counter()
         world.write([(key, value)])
         world.coordinator.assign(world.touched())
-        facts.append(time.perf_counter() - began)
+        statuses.append(time.perf_counter() - began)
     lost = 7
     owned = sum(known.record.owner == lost for known in world.view.assignments.values())
     record = MemberRecord(node=lost, state="down", incarnation=f"{lost}.a", proof="lease_over")
@@ -137,8 +137,8 @@ def main() -> None:
     report(f"decision: full placement of {size}", 1000 * placement_s, "ms", 1000 * PLACEMENT_S)
     note = f"it had {owned} groups, {moved} are in the first batch"
     report(f"decision: loss of a node, {size}", 1000 * loss_s, "ms", 1000 * LOSS_S, note=note)
-    note = f"worst of {FACTS}: {1000 * max(facts):.2f} ms"
-    report(f"decision: one fact, {size}, median", 1000 * statistics.median(facts), "ms", 1000 * FACT_S, note=note)
+    note = f"worst of {STATUSES}: {1000 * max(statuses):.2f} ms"
+    report(f"decision: one fact, {size}, median", 1000 * statistics.median(statuses), "ms", 1000 * STATUS_S, note=note)
 
 
 if __name__ == "__main__":

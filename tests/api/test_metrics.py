@@ -113,9 +113,9 @@ async def test_only_a_node_that_hears_no_coordinator_describes_the_cluster_besid
 async def test_check_has_a_value_for_each_node_with_a_result(rest: Rest) -> None:
     await rest.world.put(
         (keys.SPEC_CHECK + "gateway", CheckSpec(name="gateway")),
-        (keys.fact_check(1, "gateway"), CheckReport(incarnation="1.a", state="passed")),
-        (keys.fact_check(2, "gateway"), CheckReport(incarnation="2.a", state="recovering")),
-        (keys.fact_check(3, "gateway"), CheckReport(incarnation="former", state="passed")),
+        (keys.status_check(1, "gateway"), CheckReport(incarnation="1.a", state="passed")),
+        (keys.status_check(2, "gateway"), CheckReport(incarnation="2.a", state="recovering")),
+        (keys.status_check(3, "gateway"), CheckReport(incarnation="former", state="passed")),
     )
     found = {name: value for name, value in (await metrics_of(rest)).items() if "check_passed" in name}
     name = 'quorate_cluster_check_passed{{check="gateway",node="node{}"}}'

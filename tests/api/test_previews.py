@@ -24,7 +24,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Refused
-from quorate.model.quorum.configuration import QuorumFact, QuorumSpec
+from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
 from quorate.output.actions import consequences
 from quorate.output.forecast import forecast_page, preview_page
 from quorate.schema.changes import PropertyChange
@@ -67,9 +67,9 @@ async def test_preview_of_a_drain_shows_the_steps_by_name_and_changes_nothing(wo
 async def report_durations(world: NodeInMemory, start_ms: int, stop_ms: int) -> None:
     """Report how long the resource of the group took to start and to stop."""
     group = world.group_id("web")
-    fact = world.view.facts[1, group].record
-    resources = {r: replace(one, start_ms=start_ms, stop_ms=stop_ms) for r, one in fact.resources.items()}
-    await world.put((keys.fact_group(1, group), replace(fact, resources=resources)))
+    status = world.view.facts[1, group].record
+    resources = {r: replace(one, start_ms=start_ms, stop_ms=stop_ms) for r, one in status.resources.items()}
+    await world.put((keys.status_group(1, group), replace(status, resources=resources)))
 
 
 async def test_preview_says_how_long_a_group_is_away_if_that_is_known(world: NodeInMemory) -> None:
@@ -199,14 +199,14 @@ async def test_forecast_for_a_lost_witness_says_if_the_majority_remains(tmp_path
         light = model == "light_witness"
         kind = "share" if light else "directory"
         spec = QuorumSpec(model=model, kind=kind, path="/srv/q", votes=0 if light else 1)  # type: ignore[arg-type]
-        facts = [
+        statuses = [
             (
-                keys.fact(node, "quorum"),
-                QuorumFact(incarnation=f"{node}.a", reached=True, controls_storage=node == 1, runs=node == 1),
+                keys.status(node, "quorum"),
+                QuorumStatus(incarnation=f"{node}.a", reached=True, controls_storage=node == 1, runs=node == 1),
             )
             for node in (1, 2)
         ]
-        await world.put((keys.SPEC_QUORUM, spec), *facts)
+        await world.put((keys.SPEC_QUORUM, spec), *statuses)
         found = foreseeing.quorum_loss(world)
         assert (found.keeps_majority, found.further_losses, found.steps) == (True, 0, ())
         losses = foreseeing.forecast(world).losses

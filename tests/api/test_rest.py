@@ -27,7 +27,7 @@ from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
 from quorate.model.nodes import NodeIntent
 from quorate.model.problems import error
-from quorate.model.resources.workload import Assignment, GroupFact, ResourceFact
+from quorate.model.resources.workload import Assignment, GroupStatus, ResourceStatus
 from quorate.model.versions import Software
 
 NAMELESS = b'{"nam": 1, "preferred_owners": "x"}'
@@ -159,11 +159,11 @@ async def test_group_comes_online_on_the_named_node_or_the_answer_says_why_not(r
         asking = asyncio.create_task(http.post("/v1/groups/web/start", params={"to": "node1", "wait_s": "30"}))
         while (intent := world.view.intent(world.group_id("web"))).move is None:
             await world.events.wait_for_change()
-        failed = ResourceFact(state="offline", last_failure="exit 1", failed_at_s=1.0)
-        long_ago = GroupFact(
+        failed = ResourceStatus(state="offline", last_failure="exit 1", failed_at_s=1.0)
+        long_ago = GroupStatus(
             group=taken.group, incarnation="1.a", number=1, resources=dict.fromkeys(world.view.resources, failed)
         )
-        await world.put((keys.fact_group(1, taken.group), long_ago))
+        await world.put((keys.status_group(1, taken.group), long_ago))
         await world.put((keys.INTENT_GROUP + world.group_id("web"), replace(intent, move=None)))
         await world.report_desired_states("web")
         answer = (await asking).json()
@@ -175,7 +175,7 @@ async def test_group_comes_online_on_the_named_node_or_the_answer_says_why_not(r
         for node, after_s in ((1, 1.0), (3, 2.0)):
             failed = replace(failed, failed_at_s=world.wall_time_s() + after_s)
             lately = replace(long_ago, resources=dict.fromkeys(world.view.resources, failed))
-            await world.put((keys.fact_group(node, taken.group), lately))
+            await world.put((keys.status_group(node, taken.group), lately))
         back = replace(taken, number=6, former=3, cause="returned")
         await world.put((keys.ASSIGNMENT + taken.group, back))
         await world.put((keys.INTENT_GROUP + world.group_id("web"), replace(intent, move=None)))
@@ -318,7 +318,7 @@ async def test_request_to_restart_a_node_waits_until_the_node_is_up_again(rest: 
     """A script that restarts one node after the other must not stop the next one too early."""
     other, second = await second_node(rest)
     spec = replace(rest.world.view.nodes[2].record, public_key=rest.world.view.nodes[1].record.public_key)
-    await rest.world.put((f"{keys.SPEC_NODE}2", spec), (keys.fact(2, "software"), Software(can_restart=True)))
+    await rest.world.put((f"{keys.SPEC_NODE}2", spec), (keys.status(2, "software"), Software(can_restart=True)))
     async with rest.local() as http:
         asking = asyncio.create_task(http.post("/v1/nodes/node2/restart", params={"wait_s": "30"}))
         while not rest.world.view.node_intent(2).restarting:

@@ -36,7 +36,7 @@ from quorate.model.base import decode, replace
 from quorate.model.nodes import EvictedNode
 from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumSpec
 from quorate.model.quorum.witness_host import EnrolledWitness, WitnessKeys, WitnessLog
-from quorate.model.shared_keys import KeyFact
+from quorate.model.shared_keys import KeyStatus
 from quorate.model.users import UserCertificate
 from quorate.node.config.paths import FilePaths
 from quorate.schema.cluster import KeysAnswer
@@ -319,8 +319,10 @@ async def test_witness_host_renews_its_certificate_with_its_registered_key(netwo
         await world.put((keys.WITNESS + pki.request_key_hash(request.encode()), witness), (keys.SPEC_QUORUM, spec))
         answer = decode((await http.post("/v1/witness-keys", json=body)).content, WitnessKeys)
     assert pki.matches(answer.certificate.encode(), own)
-    assert answer.key_progress == KeyFact(number=1, step="done")
-    assert world.view.key_facts[QUORUM_VOTER].record == KeyFact(number=1, step="accept"), "the coordinator waits for it"
+    assert answer.key_progress == KeyStatus(number=1, step="done")
+    assert world.view.key_statuses[QUORUM_VOTER].record == KeyStatus(number=1, step="accept"), (
+        "the coordinator waits for it"
+    )
 
 
 async def test_node_remembers_only_log_positions_that_its_witness_host_reports(network: Network) -> None:

@@ -15,7 +15,7 @@ from in_memory.command_line import CommandLine
 
 from quorate.model import keys
 from quorate.model.membership import MemberRecord
-from quorate.model.resources.replication import ReplicaFact
+from quorate.model.resources.replication import ReplicaStatus
 from quorate.output.service_templates import TEMPLATES, Template, command_of
 
 ANSWERS = {
@@ -270,8 +270,8 @@ def test_change_of_a_replicated_disk_names_the_change_that_its_file_system_needs
 )
 def test_change_warns_only_if_it_gives_up_a_disk_that_has_the_data(line: CommandLine, change: str, warns: bool) -> None:
     line.run("add", "a", *REPLICATED, "--possible-owner", "node1,node2")
-    key = keys.fact_replica(2, str(resources_of(line, "a")["replicated-disk"]["id"]))
-    line.do(line.world.put((key, ReplicaFact(incarnation="2.a", data="d", complete=True))))
+    key = keys.status_replica(2, str(resources_of(line, "a")["replicated-disk"]["id"]))
+    line.do(line.world.put((key, ReplicaStatus(incarnation="2.a", data="d", complete=True))))
 
     line.run("resource", "set", "a/replicated-disk", *change.split(), "--dry-run")
 

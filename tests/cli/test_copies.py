@@ -18,7 +18,7 @@ from quorate.core.forecast.simulate_owner import has_nothing_to_do, simulate_ass
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
-from quorate.model.resources.workload import Reason, ResourceFact
+from quorate.model.resources.workload import Reason, ResourceStatus
 from quorate.node.service.decisions.coordinator import Coordinator
 
 PROGRAM = ("--program", "/bin/sleep 9", "user=nobody", "--no-start")
@@ -35,12 +35,12 @@ def settle(line: CommandLine) -> None:
                 assert (await world.store.commit(request.guards, request.writes)).succeeded
                 await world.caught_up()
             for now in [known.record for known in view.assignments.values() if view.owner_is_up(known.record)]:
-                fact, intent = view.fact(now), view.intents.get(now.group)
-                is_seen = fact is not None and fact.intent == (intent.revision if intent else 0)
-                if not (is_seen and fact is not None and (fact.gives_up or has_nothing_to_do(view, now))):
+                status, intent = view.group_status(now), view.intents.get(now.group)
+                is_seen = status is not None and status.intent == (intent.revision if intent else 0)
+                if not (is_seen and status is not None and (status.gives_up or has_nothing_to_do(view, now))):
                     made, _ = simulate_assignment(view, now, world.wall_time_s())
-                    if made != fact:
-                        await world.put((keys.fact_group(now.owner, now.group), made))
+                    if made != status:
+                        await world.put((keys.status_group(now.owner, now.group), made))
 
     line.do(work())
 
@@ -52,10 +52,10 @@ def shown(line: CommandLine, name: str) -> dict[str, Any]:
 def fail_copy(line: CommandLine, node: int) -> None:
     view = line.world.view
     copy = f"{line.world.group_id('proxy')}@{node}"
-    fact = view.facts[node, copy].record
-    failed = {own: ResourceFact(state="failed", detail="exit status 1", exhausted=True) for own in fact.resources}
+    status = view.facts[node, copy].record
+    failed = {own: ResourceStatus(state="failed", detail="exit status 1", exhausted=True) for own in status.resources}
     why = Reason(code="resource_failed_for_good", subject="server")
-    line.do(line.world.put((keys.fact_group(node, copy), replace(fact, resources=failed, gives_up=why))))
+    line.do(line.world.put((keys.status_group(node, copy), replace(status, resources=failed, gives_up=why))))
 
 
 @pytest.fixture

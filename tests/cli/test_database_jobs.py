@@ -15,7 +15,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.database_jobs import DatabaseBackup, DatabaseJob, DatabaseJobRequest, FoundData
 from quorate.model.resources.replication import BackupTimes
-from quorate.model.resources.unmanaged import ServersFact, UnmanagedServer
+from quorate.model.resources.unmanaged import ServersStatus, UnmanagedServer
 from quorate.wire.host_channel import ControlAnswer
 
 BACKUP = DatabaseBackup(name="20261220F", kind="full", ended_s=1.8e9, version="15", timeline=3, size_bytes=5 << 20)
@@ -138,10 +138,10 @@ def test_restore_stops_nothing_in_maintenance_or_beside_an_unmanaged_server(line
         line.world.view,
         UnmanagedServer(resource="server", what="PostgreSQL", command="kill 7", is_rival=True, is_allowed=True),
     )
-    fact = ServersFact(
+    status = ServersStatus(
         incarnation=view.authority.members[2].record.incarnation, running=dict.fromkeys(view.resources, server)
     )
-    line.do(line.world.put((keys.fact(2, "servers"), fact)))
+    line.do(line.world.put((keys.status(2, "servers"), status)))
     assert "kill 7" in line.run("postgresql", "restore", "db", "--yes", status=2)
 
 

@@ -18,7 +18,7 @@ from quorate.model.incident import Incident
 from quorate.model.membership import MemberRecord, SuspicionRecord
 from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.sessions import SignedIn
-from quorate.model.topology import AdapterFact, AdaptersFact
+from quorate.model.topology import AdaptersStatus, AdapterStatus
 from quorate.model.users import UserCertificate
 from quorate.model.versions import Software
 
@@ -148,10 +148,10 @@ def test_every_command_that_changes_the_cluster_has_a_preview_test() -> None:
 async def arrange(world: NodeInMemory) -> None:
     """Write what the coordinator and the owners would write: networks, assignments, and a silent node with a group."""
     networks: list[tuple[str, Value]] = [(keys.SPEC_NETWORK + one.id, one) for one in discover(world.view).networks]
-    card = AdapterFact(name="eth0", addresses=("127.0.1.1/24",))
-    adapters = AdaptersFact(node=1, incarnation="1.a", adapters=(card,))
+    card = AdapterStatus(name="eth0", addresses=("127.0.1.1/24",))
+    adapters = AdaptersStatus(node=1, incarnation="1.a", adapters=(card,))
     await world.put(
-        *networks, (keys.fact(1, "adapters"), adapters), (keys.fact(1, "software"), Software(can_restart=True))
+        *networks, (keys.status(1, "adapters"), adapters), (keys.status(1, "software"), Software(can_restart=True))
     )
     ann = UserCertificate(name="ann", role="viewer", issued_at=world.wall_time(), expires_s=1_900_000_000)
     await world.put((f"{keys.USER}ab", ann))

@@ -53,7 +53,7 @@ def test_upgrade_that_stops_early_does_not_name_the_whole_limit(line: CommandLin
         """Answer the request as a node that keeps its version."""
         while not (request := open_upgrade(line.world.view, 1)):
             await line.world.events.wait_for_change()
-        await line.world.put((keys.fact(1, "software"), Software(upgrade=request, upgrade_problem="no room")))
+        await line.world.put((keys.status(1, "software"), Software(upgrade=request, upgrade_problem="no room")))
 
     answering = asyncio.run_coroutine_threadsafe(refuse(), line.loop)
     told = line.run("cluster", "upgrade", "--in-place", "--command", "true", "--node", "node1", status=2)

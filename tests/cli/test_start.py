@@ -15,7 +15,7 @@ from in_memory.command_line import CommandLine, command_line
 from quorate.api import text_views
 from quorate.cli.exit_statuses import Exit
 from quorate.model import keys
-from quorate.model.resources.workload import GroupFact, ResourceFact
+from quorate.model.resources.workload import GroupStatus, ResourceStatus
 from quorate.start import PATHS
 
 QUICK = """
@@ -43,9 +43,9 @@ def line(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
         )  # fmt: skip
         made.do(made.world.assign("web", 1))
         group, (resource,) = made.world.group_id("web"), made.world.view.resources
-        failed = ResourceFact(state="failed", detail=HOSTILE)
-        fact = GroupFact(group=group, incarnation="1.a", number=1, resources={resource: failed})
-        made.do(made.world.put((keys.fact_group(1, group), fact)))
+        failed = ResourceStatus(state="failed", detail=HOSTILE)
+        status = GroupStatus(group=group, incarnation="1.a", number=1, resources={resource: failed})
+        made.do(made.world.put((keys.status_group(1, group), status)))
         yield made
 
 

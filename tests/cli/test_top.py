@@ -19,7 +19,7 @@ from quorate.cli.top.app import Top
 from quorate.model import keys
 from quorate.model.checks import CheckReport, CheckSpec
 from quorate.model.membership import MemberRecord
-from quorate.model.resources.workload import GroupFact, ResourceFact
+from quorate.model.resources.workload import GroupStatus, ResourceStatus
 
 pytestmark = pytest.mark.slow
 
@@ -43,9 +43,9 @@ def line(tmp_path: Path) -> Iterator[CommandLine]:
         made.do(made.world.report_desired_states("web"))
         db = made.world.group_id("db")
         (program,) = made.world.view.resources_of[db]
-        failed = ResourceFact(state="failed", detail=HOSTILE)
-        fact = GroupFact(group=db, incarnation="2.a", number=1, resources={program: failed})
-        made.do(made.world.put((keys.fact_group(2, db), fact)))
+        failed = ResourceStatus(state="failed", detail=HOSTILE)
+        status = GroupStatus(group=db, incarnation="2.a", number=1, resources={program: failed})
+        made.do(made.world.put((keys.status_group(2, db), status)))
         yield made
 
 
@@ -120,7 +120,7 @@ async def test_suspended_group_has_its_cause_in_its_row(line: CommandLine) -> No
 async def test_failed_check_is_shown_as_a_risk(line: CommandLine) -> None:
     failed = CheckReport(incarnation="2.a", state="failed", problem="no answer")
     async with person(line) as ann:
-        line.do(line.world.put((keys.SPEC_CHECK + "gw", CheckSpec(name="gw")), (keys.fact_check(2, "gw"), failed)))
+        line.do(line.world.put((keys.SPEC_CHECK + "gw", CheckSpec(name="gw")), (keys.status_check(2, "gw"), failed)))
         await ann.sees("▲ Check gw has failed on node2")
 
 

@@ -102,9 +102,9 @@ async def test_member_whose_data_differ_from_the_majority_is_reported_and_not_tr
             await watch.check()
             assert watch.trusted, "there is nobody to compare with"
     assert not await remedy(world, "store_member_fails")
-    fact = world.view.store_member_fact(1)
-    assert fact is not None
-    assert not fact.fails, "as it was told last"
+    status = world.view.store_member_status(1)
+    assert status is not None
+    assert not status.fails, "as it was told last"
 
 
 @pytest.mark.parametrize("has_leader", [True, False])

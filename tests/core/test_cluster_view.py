@@ -13,14 +13,14 @@ from quorate.model.records import Change, Position
 PREFIXES = [key for name, key in vars(keys).items() if name.isupper() and isinstance(key, str) and key.endswith("/")]
 BY_NODE = {keys.MEMBER, keys.JOIN, keys.SPEC_NODE}
 """A late response can still have such a key, so the view must know that it was deleted. Each node has one."""
-FACTS = (keys.fact_group(1, ""), keys.fact_replica(1, ""), keys.fact_check(1, ""))
+STATUSES = (keys.status_group(1, ""), keys.status_replica(1, ""), keys.status_check(1, ""))
 
 
 def write(view: ClusterView, key: str, value: bytes | None, revision: int) -> None:
     view.apply(Position(1, revision), [Change(key, value, revision)])
 
 
-@pytest.mark.parametrize("prefix", sorted({*PREFIXES, *FACTS} - BY_NODE))
+@pytest.mark.parametrize("prefix", sorted({*PREFIXES, *STATUSES} - BY_NODE))
 def test_view_forgets_deleted_keys(prefix: str) -> None:
     view, sizes = ClusterView(), set[int]()
     for number in range(1000, 1010, 2):

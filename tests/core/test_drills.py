@@ -22,7 +22,7 @@ from quorate.model.availability import Interruption
 from quorate.model.base import replace
 from quorate.model.drills import Drill, DrilledGroup, DrillKind
 from quorate.model.fencing import FenceDevice
-from quorate.model.membership import NodeFailures, SuspicionRecord, WatchdogFact
+from quorate.model.membership import NodeFailures, SuspicionRecord, WatchdogStatus
 from quorate.model.nodes import ClusterSpec, NodeIntent
 from quorate.model.versions import Software
 
@@ -36,11 +36,11 @@ def cluster() -> Cluster:
     """Three nodes that can restart. Group g works on node 1."""
     made = Cluster(3)
     made.put(keys.SPEC_CLUSTER, ClusterSpec(name="alpha", id="x", quarantine_threshold=3))
-    made.put(keys.fact(1, "software"), Software(can_restart=True))
+    made.put(keys.status(1, "software"), Software(can_restart=True))
     made.group()
     made.resource("r")
     made.assigned(1)
-    made.fact()
+    made.status()
     return made
 
 
@@ -63,7 +63,7 @@ def test_drill_begins_only_if_the_whole_cluster_works_and_no_group_would_stay_of
     cluster.group(locked_from_moving=True)
     assert (against(cluster), against(cluster, "kill")) == (["drill_group_stays"], [])
     cluster.group()
-    cluster.fact(states="failed")
+    cluster.status(states="failed")
     cluster.node(2, paused=True)
     cluster.put(keys.DRILL + "other", replace(DRAIN, id="other"))
     assert against(cluster) == ["drill_under_way", "drill_node_not_ready", "drill_group_not_online"]
@@ -76,8 +76,8 @@ def test_failures_that_lead_to_no_quarantine_prevent_no_drill(cluster: Cluster) 
 
 
 def test_node_is_not_killed_or_isolated_if_it_could_stay_away(cluster: Cluster) -> None:
-    cluster.put(keys.fact(1, "software"), Software())
-    cluster.put(keys.fact(1, "watchdog"), WatchdogFact(incarnation="1.a", timeout_s=5.0))
+    cluster.put(keys.status(1, "software"), Software())
+    cluster.put(keys.status(1, "watchdog"), WatchdogStatus(incarnation="1.a", timeout_s=5.0))
     cluster.put(f"{keys.NODE_FAILURES}1", NodeFailures(failures=(800.0, 900.0)))
     cluster.put(f"{keys.SPEC_FENCE}pdu", FenceDevice(name="pdu", agent="fence_apc", plugs={"1": "7"}))
     known = ["drill_after_failures", "drill_fences_node"]
@@ -93,7 +93,7 @@ def test_drill_ends_when_the_cluster_works_again_and_its_result_has_the_times(cl
     assert ending_of(cluster.view, DRAIN, (), BEGAN_S + 1) is None, "the node still has its group"
     cluster.assigned(2, number=2, cause="drained")
     assert ending_of(cluster.view, DRAIN, (), BEGAN_S + 1) is None, "the group does not work yet"
-    cluster.fact()
+    cluster.status()
     ending = ending_of(cluster.view, DRAIN, (), BEGAN_S + 2)
     assert ending == Ending("succeeded")
     earlier = replace(AWAY.interruption, since_s=BEGAN_S - 60)

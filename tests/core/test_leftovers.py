@@ -9,7 +9,7 @@ from quorate.core.leftovers import found_elsewhere, may_use_disk, resources_to_s
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.maintenance import Maintenance
-from quorate.model.resources.type_reports import TypesFact
+from quorate.model.resources.type_reports import TypesStatus
 
 
 @pytest.fixture
@@ -41,7 +41,7 @@ def test_nothing_is_stopped_during_maintenance(cluster: Cluster) -> None:
 
 def test_report_of_a_node_counts_only_while_the_resource_should_not_run_there(cluster: Cluster) -> None:
     for node in (1, 2):
-        cluster.put(keys.fact(node, "types"), TypesFact(found={"link": "found", "deleted": "found"}))
+        cluster.put(keys.status(node, "types"), TypesStatus(found={"link": "found", "deleted": "found"}))
     assert [(spec.id, node) for spec, node, _ in found_elsewhere(cluster.view)] == [("link", 2)]
 
 

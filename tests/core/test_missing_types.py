@@ -12,7 +12,7 @@ from quorate.core.missing_types import missing_type
 from quorate.core.placement.choose import place
 from quorate.model import keys
 from quorate.model.resources.registered_type import RegisteredType
-from quorate.model.resources.type_reports import TypesFact
+from quorate.model.resources.type_reports import TypesStatus
 
 
 def test_node_that_cannot_use_a_type_cannot_own_its_group() -> None:
@@ -21,8 +21,8 @@ def test_node_that_cannot_use_a_type_cannot_own_its_group() -> None:
     cluster.resource("r", "g", type="static_site")
     cluster.group("other")
     cluster.resource("s", "other", type="ip_address")
-    fact = TypesFact(unusable={"static_site": "there is no such file"})
-    cluster.put(keys.fact(2, "types"), fact)
+    status = TypesStatus(unusable={"static_site": "there is no such file"})
+    cluster.put(keys.status(2, "types"), status)
 
     def against(group: str) -> list[tuple[int, str, str, str]]:
         found = place(cluster.view, cluster.view.groups[group].record, "place").against
@@ -38,7 +38,7 @@ def test_different_versions_of_a_type_are_shown_but_do_not_prevent_a_move() -> N
     cluster.group("g")
     cluster.resource("r", "g", type="static_site")
     for node, version in ((1, "old"), (2, "new"), (3, "new")):
-        cluster.put(keys.fact(node, "types"), TypesFact(versions={"static_site": version, "other": "same"}))
+        cluster.put(keys.status(node, "types"), TypesStatus(versions={"static_site": version, "other": "same"}))
     (problem,) = version_problems(cluster.view)
     assert (problem.code, problem.where) == ("type_versions_differ", "type.static_site")
     assert "old on n1; new on n2, n3" in problem.what
@@ -57,8 +57,8 @@ def test_node_owns_no_group_of_a_registered_type_until_it_has_a_version() -> Non
     cluster.group("g")
     cluster.resource("r", "g", type="own")
     cluster.put(keys.SPEC_TYPE + "own", RegisteredType(name="own", code=""))
-    cluster.put(keys.fact(1, "types"), TypesFact(versions={"own": "older"}, received={"own": "older"}))
-    cluster.put(keys.fact(2, "types"), TypesFact(versions={"own": "of its own file"}))
+    cluster.put(keys.status(1, "types"), TypesStatus(versions={"own": "older"}, received={"own": "older"}))
+    cluster.put(keys.status(2, "types"), TypesStatus(versions={"own": "of its own file"}))
     found = place(cluster.view, cluster.view.groups["g"].record, "place").against
     assert [(reason.node, reason.code) for reason in found] == [(3, "type_awaited")]
     assert missing_type(cluster.view, 3, ["own"]) is None, "a new database must still wait for the data of this node"

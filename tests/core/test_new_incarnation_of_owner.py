@@ -11,10 +11,10 @@ def test_resource_of_a_previous_incarnation_is_not_reported_as_online() -> None:
 
     def step(incarnation: str, number: int) -> tuple[str, bool]:
         now = Assignment(group="g", owner=1, incarnation=incarnation, number=number, cause="copy_begun")
-        commands, fact, _ = run.step(
+        commands, status, _ = run.step(
             0.0, now, members, GroupIntent(persistent_state=True), may_start=True, paused=False
         )
-        return fact.resources["r"].state, any(isinstance(one, BringOnline) for one in commands)
+        return status.resources["r"].state, any(isinstance(one, BringOnline) for one in commands)
 
     step("a", 1)
     run.reported("r", "online", "")

@@ -16,10 +16,10 @@ from quorate.core.member_timings import is_settled, must_restart
 from quorate.core.suspend_limits import note_suspended, obstacle
 from quorate.core.timing_advice import lease_advice, takeover_bound_s
 from quorate.model import keys
-from quorate.model.lapses import PAUSES_KEPT_S, LapsesFact
+from quorate.model.lapses import PAUSES_KEPT_S, LapsesStatus
 from quorate.model.nodes import ClusterSpec, NodeSpec, ProfileName
 from quorate.model.quorum.configuration import QuorumSpec
-from quorate.model.quorum.store_member import MemberFact
+from quorate.model.quorum.store_member import MemberStatus
 
 WALL_S = 1e9
 
@@ -31,7 +31,7 @@ def changing(previous: ProfileName, new: ProfileName, lease: Timings, *elections
     for node, found_ms in enumerate(elections_ms, 1):
         cluster.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", votes=1))
         cluster.put(keys.member(node), with_times(cluster.view.authority.members[node].record, lease.lease_times))
-        cluster.put(keys.fact(node, "store"), MemberFact(node=node, incarnation=f"{node}.a", election_ms=found_ms))
+        cluster.put(keys.status(node, "store"), MemberStatus(node=node, incarnation=f"{node}.a", election_ms=found_ms))
     return cluster
 
 
@@ -86,12 +86,12 @@ def test_node_that_hears_a_suspended_node_knows_which_groups_are_frozen() -> Non
     assert obstacle(view, "strict") == "the type of resource strict-program does not allow it"
 
 
-def written(cluster: Cluster, lapses: OwnLapses, now: float) -> LapsesFact:
-    fact = lapses.fact(now, WALL_S + now)
-    assert fact is not None
-    cluster.put(keys.fact(2, "lapses"), fact)
-    assert lapses.fact(now, WALL_S + now) is None
-    return fact
+def written(cluster: Cluster, lapses: OwnLapses, now: float) -> LapsesStatus:
+    status = lapses.status(now, WALL_S + now)
+    assert status is not None
+    cluster.put(keys.status(2, "lapses"), status)
+    assert lapses.status(now, WALL_S + now) is None
+    return status
 
 
 @pytest.mark.parametrize(("packets", "outage_s"), [((7, 7), 4.0), ((7, 90), 2.6)])
@@ -105,7 +105,7 @@ def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed
     lapses.note(replace(REPORT, now=7.9, heard=(other,)), WALL_S + 7.9)
     lapsed = replace(REPORT, now=9.0, lapsed_at=9.0, lease_until=9.0, suspended=("calm",), heard=(other,))
     lapses.note(lapsed, WALL_S + 9.0)
-    assert lapses.fact(10.0, WALL_S + 10.0) is None
+    assert lapses.status(10.0, WALL_S + 10.0) is None
     back = replace(REPORT, now=11.6, lapsed_at=9.0, lease_until=13.0, heard=(other._replace(silent=False, at=11.6),))
     lapses.note(back, WALL_S + 11.6)
     cluster.group("new")  # it arrives after the resumption, so it was neither frozen nor killed

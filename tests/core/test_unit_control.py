@@ -9,7 +9,7 @@ from quorate.core.fencing.required_proof import required_level
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.placement.choose import place
 from quorate.model import keys
-from quorate.model.resources.units import UnitsFact, UnitState, unit_of
+from quorate.model.resources.units import UnitsStatus, UnitState, unit_of
 
 
 @pytest.fixture
@@ -25,8 +25,8 @@ def cluster() -> Cluster:
 def report(cluster: Cluster, node: int, state: UnitState, *, incarnation: str = "") -> None:
     """Report the state of the unit on a node, by default for the present incarnation of the node."""
     incarnation = incarnation or cluster.view.authority.members[node].record.incarnation
-    fact = UnitsFact(node=node, incarnation=incarnation, units={"nginx.service": state})
-    cluster.put(keys.fact(node, "units"), fact)
+    status = UnitsStatus(node=node, incarnation=incarnation, units={"nginx.service": state})
+    cluster.put(keys.status(node, "units"), status)
 
 
 def waits_for(cluster: Cluster) -> tuple[int, str] | None:
@@ -73,6 +73,6 @@ def test_node_without_the_unit_cannot_own_the_group(cluster: Cluster) -> None:
 def test_group_requires_a_watchdog_if_any_node_reports_that_its_unit_needs_its_stop(cluster: Cluster) -> None:
     assert required_level(cluster.view, "g") == "lease"
     cluster.put(
-        keys.fact(3, "units"), UnitsFact(node=3, incarnation="lost", needs_stop={"nginx.service": "uses docker"})
+        keys.status(3, "units"), UnitsStatus(node=3, incarnation="lost", needs_stop={"nginx.service": "uses docker"})
     )
     assert required_level(cluster.view, "g") == "watchdog"

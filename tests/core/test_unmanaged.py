@@ -8,7 +8,7 @@ from in_memory.small_views import Cluster
 from quorate.control.queries.blocked import unmanaged_problems
 from quorate.core.unmanaged import LeaseState, machine_action, unmanaged_obstacle
 from quorate.model import keys
-from quorate.model.resources.unmanaged import ServersFact, UnmanagedServer
+from quorate.model.resources.unmanaged import ServersStatus, UnmanagedServer
 from quorate.model.versions import OWN_SOFTWARE
 
 
@@ -29,17 +29,17 @@ def test_machine_starts_after_each_node_of_this_release_has_looked_for_it() -> N
     cluster = cluster_with("virtual_machine")
     assert obstacle(cluster) is None
     for node in (1, 2):
-        cluster.put(keys.fact(node, "software"), OWN_SOFTWARE)
+        cluster.put(keys.status(node, "software"), OWN_SOFTWARE)
     for incarnation, domain in (("2.before", "mail"), ("2.a", "previous domain"), ("2.a", "mail")):
         assert obstacle(cluster) == ("machine_not_checked", 2)
-        cluster.put(keys.fact(2, "servers"), ServersFact(incarnation=incarnation, guarded={"r": domain}))
+        cluster.put(keys.status(2, "servers"), ServersStatus(incarnation=incarnation, guarded={"r": domain}))
     assert obstacle(cluster) is None
 
 
 @pytest.mark.parametrize(("kind", "is_rival"), [("virtual_machine", True), ("postgresql", True), ("postgresql", False)])
 def test_rival_prevents_a_start_while_its_node_is_up(kind: str, is_rival: bool) -> None:
     cluster, server = cluster_with(kind), UnmanagedServer(resource="r", what="it", command="kill", is_rival=is_rival)
-    cluster.put(keys.fact(2, "servers"), ServersFact(incarnation="2.a", running={"r": server}))
+    cluster.put(keys.status(2, "servers"), ServersStatus(incarnation="2.a", running={"r": server}))
     assert obstacle(cluster) == (("runs_unmanaged", 2) if is_rival else None)
     assert [one.code for one in unmanaged_problems(cluster.view)] == ["unmanaged_server_runs"]
     cluster.member(2, up=False)
@@ -68,7 +68,7 @@ def test_rival_prevents_a_start_while_its_node_is_up(kind: str, is_rival: bool) 
 )
 def test_machine_is_stopped_only_if_it_can_be_a_second_one(node: int, state: str, lacks: str, action: str) -> None:
     cluster = cluster_with("virtual_machine")
-    cluster.fact(states=state)
+    cluster.status(states=state)
     given = {name: name not in lacks for name in ("may_stop", "is_guarded")}
     lease: LeaseState = "missing" if "has_lease" in lacks else "awaited" if "first_lease" in lacks else "valid"
     assert machine_action(cluster.view, "r", node, lease=lease, **given) == action

@@ -32,7 +32,7 @@ from quorate.model.membership import FormingRecord
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
 from quorate.model.resources.resource_type import Manifest
-from quorate.model.resources.units import UnitsFact, UnitState
+from quorate.model.resources.units import UnitsStatus, UnitState
 from quorate.model.resources.workload import NO_FLAGS, Assignment, ResourceFlags, ResourceSpec
 from quorate.model.shown_text import readable
 from quorate.node.service.decisions.coordinator import NodeUptimes
@@ -165,8 +165,8 @@ class GroupStage(Stage):
     def reports_unit(self, name: str, unit: str, state: str) -> Iterable[str]:
         node = self._number(name)
         units: dict[str, UnitState] = {f"{unit}.service": "missing" if state == "missing" else "controlled"}
-        fact = UnitsFact(node=node, incarnation=self.cluster.incarnation(node), units=units)
-        self.cluster.put(f"{keys.FACT}{node}/units", fact)
+        status = UnitsStatus(node=node, incarnation=self.cluster.incarnation(node), units=units)
+        self.cluster.put(f"{keys.STATUS}{node}/units", status)
         return self.settle()
 
     def new_check(self, name: str) -> Iterable[str]:
@@ -184,7 +184,7 @@ class GroupStage(Stage):
             made = replace(made, tried_at_revision=view.position.revision)
         else:
             made = replace(made, state=state, problem="no answer", failing_since_revision=since)
-        self.cluster.put(keys.fact_check(node, check), made)
+        self.cluster.put(keys.status_check(node, check), made)
         return self.settle()
 
     def stops_slowly(self, name: str) -> Iterable[str]:

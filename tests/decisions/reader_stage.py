@@ -31,7 +31,7 @@ from quorate.model.base import Value, replace
 from quorate.model.membership import JoinRequest, SuspicionRecord
 from quorate.model.nodes import ClusterSpec, EvictedNode, NodeSpec
 from quorate.model.problems import Problem
-from quorate.model.quorum.configuration import QuorumFact, QuorumSpec
+from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
 from quorate.model.records import Delete
 from quorate.model.resources.health_check import CheckResult
 from quorate.model.resources.probation import check_id_of
@@ -278,10 +278,10 @@ class ReaderStage(GroupStage):
         node = self._number(name)
         if error:
             self._happens("misses the witness", name)
-        fact = QuorumFact(
+        status = QuorumStatus(
             incarnation=self.cluster.incarnation(node), reached=not error, record_opened=not error, problem=error
         )
-        self.cluster.put(keys.fact(node, "quorum"), fact)
+        self.cluster.put(keys.status(node, "quorum"), status)
         return ()
 
     # ---------------------------------------------------------------- replicas

@@ -21,8 +21,8 @@ from quorate.model.resources.probation import check_id_of, digest_of
 from quorate.model.resources.workload import (
     Assignment,
     FailRequest,
-    GroupFact,
     GroupIntent,
+    GroupStatus,
     ResourceSpec,
     ResourceState,
 )
@@ -41,7 +41,7 @@ class ResourceStage(Stage):
         self.now = self.began = 1000.0
         self.paused = False
         self.due: float | None = None
-        self.fact: GroupFact | None = None
+        self.status: GroupStatus | None = None
         self.starting: dict[str, tuple[ResourceState, str]] = {}
         self.proven_anywhere: dict[str, frozenset[str]] = {}
         self.maintained: set[str] = set()
@@ -98,7 +98,7 @@ class ResourceStage(Stage):
 
     def all_wanted(self, state: str) -> Iterable[str]:
         """If an administrator brings the group online, its counts are cleared too (behaviours 03 §7.3)."""
-        clear = self.intent.clear_failures + (state == "online" and self.fact is not None)
+        clear = self.intent.clear_failures + (state == "online" and self.status is not None)
         self.intent = replace(self.intent, persistent_state=state == "online", own_states={}, clear_failures=clear)
         return self.settle()
 
@@ -149,16 +149,16 @@ class ResourceStage(Stage):
     def owner_lost(self) -> Iterable[str]:
         """The group starts on another node, which knows only the records of the former owner."""
         self.assignment = Assignment(group="g", owner=2, incarnation="2.a", number=9, cause="node_lost")
-        for name, known in self.fact.resources.items() if self.fact is not None else ():
+        for name, known in self.status.resources.items() if self.status is not None else ():
             self.proven_anywhere[name] = frozenset({*known.proven_digests, *known.proven_checks})
-        self.run, self.fact, self._shown = GroupRun("g"), None, {}
+        self.run, self.status, self._shown = GroupRun("g"), None, {}
         return self.settle()
 
     def service_restarts(self) -> Iterable[str]:
         """The hosts continue. The new service reads its last fact and the inventory."""
-        assert self.fact is not None
+        assert self.status is not None
         previous, self.run = self.run, GroupRun("g")
-        self.run.resume(self.fact, self.now, self._wall())
+        self.run.resume(self.status, self.now, self._wall())
         for name, known in previous.resources.items():
             self.run.reported(name, known.state, known.detail, known.flags)
         return self.settle()
@@ -226,9 +226,9 @@ class ResourceStage(Stage):
         yield f"{'on probation' if run.on_probation else 'proven'}; a stop that fails: {action}"
 
     def counts(self) -> Iterable[str]:
-        assert self.fact is not None
-        for name, fact in self.fact.resources.items():
-            yield f"{name}: {fact.restarts} restarts, {fact.failures} failures"
+        assert self.status is not None
+        for name, status in self.status.resources.items():
+            yield f"{name}: {status.restarts} restarts, {status.failures} failures"
 
     # ---------------------------------------------------------------- the engine
 
@@ -240,7 +240,7 @@ class ResourceStage(Stage):
         reported: list[str] = []
         seen: list[str] = []
         while True:
-            commands, self.fact, self.due = self.run.step(
+            commands, self.status, self.due = self.run.step(
                 self.now,
                 self.assignment,
                 self.members,
@@ -296,7 +296,7 @@ class ResourceStage(Stage):
         return [newest[name] for name in sorted(newest)]
 
     def _gives_up(self) -> Iterator[str]:
-        reason = self.fact.gives_up if self.fact is not None else None
+        reason = self.status.gives_up if self.status is not None else None
         words = sentence(reason, str) if reason is not None else ""
         if words != self._gave_up:
             self._gave_up = words

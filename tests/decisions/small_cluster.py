@@ -18,7 +18,7 @@ from quorate.model.base import Value, encode
 from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.records import Absent, Change, Delete, Equals, Guard, Position, Unchanged, Write
 from quorate.model.resources.copies import stored_id
-from quorate.model.resources.replication import ReplicaFact
+from quorate.model.resources.replication import ReplicaStatus
 from quorate.model.resources.workload import NO_FLAGS, Assignment, ResourceFlags, ResourceState
 from quorate.node.service.decisions.coordinator import Coordinator
 from quorate.node.service.decisions.group_owner import GroupOwner
@@ -156,7 +156,7 @@ class SmallCluster:
                 if isinstance(output, HostCommand):
                     self._obey(node, group, output.command)
                     busy = busy or not isinstance(output.command, Respecify)
-        request = group_owner.report_facts(math.inf)  # without pauses
+        request = group_owner.report_status(math.inf)  # without pauses
         if request is not None:
             self.commit(request.guards, request.writes)
         return busy
@@ -180,7 +180,7 @@ class SmallCluster:
     def replica_reports(self, resource: str, node: int, state: ReplicaState) -> None:
         """Let the host of a replica report its state, and write that into the database."""
         self._group_owners[node].replicas.reported(resource, state)
-        fact = ReplicaFact(
+        status = ReplicaStatus(
             incarnation=self.incarnation(node),
             number=state.number,
             data=state.data,
@@ -191,7 +191,7 @@ class SmallCluster:
             details=state.details,
             followers=tuple(state.followers),
         )
-        self.put(keys.fact_replica(node, resource), fact)
+        self.put(keys.status_replica(node, resource), status)
 
     def reports(self, resource: str, state: ResourceState, detail: str) -> None:
         """Let the host of a running resource report this state."""

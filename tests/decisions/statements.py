@@ -152,9 +152,11 @@ class Truth:
 
     def is_next_try(self, clock: str) -> bool:
         """Return True if the owner has planned a start for this time."""
-        facts = (fact for known in self.view.facts.values() for fact in known.record.resources.values())
+        statuses = (status for known in self.view.facts.values() for status in known.record.resources.values())
         zone = ZoneInfo(self.view.cluster_spec.time_zone)
-        planned = (at_s for fact in facts for at_s in (fact.retry_at_s, fact.restart_at_s) if at_s > self.wall_s)
+        planned = (
+            at_s for reported in statuses for at_s in (reported.retry_at_s, reported.restart_at_s) if at_s > self.wall_s
+        )
         return clock in {f"{datetime.fromtimestamp(at_s, zone):%H:%M:%S}" for at_s in planned}
 
     def came_online(self, group: str, node: str) -> list[float]:

@@ -44,10 +44,10 @@ class Checked(GroupStage):
         """Return the node on which a part of the group runs, or 0 if there is none."""
         view = self.cluster.view
         now = view.assignments[group].record if group in view.assignments else None
-        fact = view.fact(now) if now is not None else None
-        if now is None or fact is None or not view.owner_is_up(now):
+        status = view.group_status(now) if now is not None else None
+        if now is None or status is None or not view.owner_is_up(now):
             return 0
-        return now.owner if any(one.state not in STOPPED_STATES for one in fact.resources.values()) else 0
+        return now.owner if any(one.state not in STOPPED_STATES for one in status.resources.values()) else 0
 
     def check(self) -> None:
         """Check all rules that must hold when every node has done what is due."""

@@ -13,7 +13,7 @@ from quorate.control.queries.incidents import list_incidents
 from quorate.control.queries.status import cluster_status
 from quorate.model.base import replace
 from quorate.output.availability import percent
-from quorate.output.status import cluster_facts
+from quorate.output.status import cluster_details
 from quorate.schema.availability import GroupAvailabilityView
 from quorate.schema.objects import StoreView
 
@@ -34,7 +34,7 @@ def after(*lines: str) -> ReaderStage:
 )
 def test_status_never_says_that_a_needed_voter_may_fail(up: int, further: int, words: str) -> None:
     store = StoreView(voters=("a", "b"), voters_up=("a", "b")[:up], majority=2, further_losses=further)
-    assert dict(cluster_facts(replace(cluster_status(after("2 nodes")), store=store)))["quorum"] == words
+    assert dict(cluster_details(replace(cluster_status(after("2 nodes")), store=store)))["quorum"] == words
 
 
 @pytest.mark.parametrize(("part", "words"), [(1.0, "100.00 %"), (0.999999, "99.99 %"), (0.4399, "43.99 %")])

@@ -17,7 +17,7 @@ from real_nodes.hosted_processes import hosted_processes
 from quorate.core.program_locks import ProgramLocks
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.resources.replication import ReplicaFact
+from quorate.model.resources.replication import ReplicaStatus
 from quorate.node.service.program_requests import ProgramRequests
 from quorate.resources import UnknownType, find_type
 from quorate.resources.ocf.replica import Copies, OcfReplica, copy_variables
@@ -79,8 +79,8 @@ class Nodes:
         position = await self.replicas[node].position()
         assert position is not None
         incarnation = self.world.view.authority.members[node].record.incarnation
-        fact = ReplicaFact(incarnation=incarnation, number=self.number, position=position.order, complete=True)
-        await self.world.put((keys.fact_replica(node, self.resource), fact))
+        status = ReplicaStatus(incarnation=incarnation, number=self.number, position=position.order, complete=True)
+        await self.world.put((keys.status_replica(node, self.resource), status))
 
     async def order(self, node: int) -> tuple[int, ...]:
         """Return the position of a replica after the loss of the primary."""

@@ -62,6 +62,6 @@ def test_missing_package_has_the_name_of_the_distribution(system: dict[str, str]
 
 
 def test_no_code_names_a_package_a_library_or_a_directory_of_one_release_of_debian() -> None:
-    fact = re.compile(r"[Ii]nstall the Debian package|\.so\.\d+\"|postgresql/\d|python3\.\d")
+    status = re.compile(r"[Ii]nstall the Debian package|\.so\.\d+\"|postgresql/\d|python3\.\d")
     files = (*SOURCE.rglob("*.py"), *SOURCE.rglob("*.sh"))
-    assert [f"{path}: {found[0]}" for path in files if (found := fact.search(path.read_text()))] == []
+    assert [f"{path}: {found[0]}" for path in files if (found := status.search(path.read_text()))] == []

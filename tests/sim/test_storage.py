@@ -35,7 +35,7 @@ def test_groups_run_on_while_the_quorum_resource_loses_its_vote_and_gets_it_agai
 
     def groups() -> dict[str, int]:
         """Return when each assignment and each report about a group was last written."""
-        items = world.engine.read(prefixes=[keys.ASSIGNMENT, keys.FACT]).items
+        items = world.engine.read(prefixes=[keys.ASSIGNMENT, keys.STATUS]).items
         return {i.key: i.mod_revision for i in items if i.key.startswith(keys.ASSIGNMENT) or "/group/" in i.key}
 
     world.run(until=8.0)

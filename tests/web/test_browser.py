@@ -224,7 +224,7 @@ async def carry_out(window: Window, acts: Sequence[tuple[str, str, str]], *, by_
     await window.world.put(
         (keys.member(2), MemberRecord(node=2, state="up", incarnation="2.a", suspicion=suspicion)),
         (f"{keys.NODE_FAILURES}2", NodeFailures(failures=(now_s - 3, now_s - 2, now_s - 1))),
-        (keys.fact(1, "software"), Software(can_restart=True)),
+        (keys.status(1, "software"), Software(can_restart=True)),
     )
     for kind, name, verb in acts:
         path = f"/{kind}/{quote(name, safe='')}"

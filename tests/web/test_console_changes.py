@@ -25,7 +25,7 @@ from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
 from quorate.model.planned_moves import MovedGroup, PlannedMoves
 from quorate.model.resources.node_check import NodeCheck
-from quorate.model.resources.workload import ResourceFact, ResourceFlags
+from quorate.model.resources.workload import ResourceFlags, ResourceStatus
 from quorate.node.config.paths import FilePaths
 from quorate.output.service_templates import TEMPLATES, resources_of
 from quorate.schema.alerts import NewAlertReceiver
@@ -63,9 +63,9 @@ async def test_locked_group_can_be_moved_all_the_same(browser: Browser) -> None:
     await browser.person("ann", "operator")
     await browser.sign_in("ann")
     group, (site,) = world.group_id("web"), world.view.resources
-    fact = world.view.facts[1, group].record
-    locked = ResourceFact(state="online", flags=ResourceFlags(locked="a backup runs"))
-    await world.put((keys.fact_group(1, group), replace(fact, resources={site: locked})))
+    status = world.view.facts[1, group].record
+    locked = ResourceStatus(state="online", flags=ResourceFlags(locked="a backup runs"))
+    await world.put((keys.status_group(1, group), replace(status, resources={site: locked})))
     form = await browser.form("/groups/web/move")
     refused = await browser.http.post("/groups/web/move", data={**form, "do": "look"}, headers=OWN)
     assert "a backup runs" in refused.text

@@ -29,11 +29,11 @@ from quorate.model.resources.replication import (
     DurabilityRecord,
     Lag,
     ReplicaDetails,
-    ReplicaFact,
+    ReplicaStatus,
     ReplicationRecord,
     Setting,
 )
-from quorate.model.resources.workload import GroupSpec, ResourceFact
+from quorate.model.resources.workload import GroupSpec, ResourceStatus
 from quorate.output.render import plain_lines
 from quorate.output.views import page_of
 from quorate.schema.resources import ResourceChange
@@ -90,8 +90,8 @@ async def test_every_page_needs_a_session_and_then_opens_for_a_viewer(browser: B
 async def test_page_of_nodes_shows_where_checks_fail(browser: Browser) -> None:
     await browser.world.put(
         (keys.SPEC_CHECK + "gateway", CheckSpec(name="gateway", targets=("ping://192.0.2.1",))),
-        (keys.fact_check(1, "gateway"), CheckReport(incarnation="1.a", state="passed")),
-        (keys.fact_check(2, "gateway"), CheckReport(incarnation="2.a", state="failed", problem="<no> answer")),
+        (keys.status_check(1, "gateway"), CheckReport(incarnation="1.a", state="passed")),
+        (keys.status_check(2, "gateway"), CheckReport(incarnation="2.a", state="failed", problem="<no> answer")),
     )
     await browser.person("ann", "viewer")
     await browser.sign_in("ann")
@@ -127,13 +127,13 @@ async def test_page_and_commands_name_the_node_with_the_primary_and_its_replicas
     world = browser.world
     spec = next(iter(world.view.resources_of[world.group_id("web")].values()))
     record = DurabilityRecord(primary=1, setting=Setting(members=(2,), copies=1))
-    replica = ReplicaFact(incarnation="2.a", data="d", complete=True, details=ReplicaDetails(pending=("port",)))
+    replica = ReplicaStatus(incarnation="2.a", data="d", complete=True, details=ReplicaDetails(pending=("port",)))
     lags = ReplicaDetails(lags={"node2": Lag(size_bytes=2048, age_s=3)}, backups=BackupTimes(backup_s=1e9))
     await world.put(
         (keys.SPEC_RESOURCE + spec.id, replace(spec, is_replicated=True)),
         (keys.REPLICATION + spec.id, ReplicationRecord(data="d", durability=(record,))),
-        (keys.fact_replica(1, spec.id), replace(replica, incarnation="1.a", details=lags)),
-        (keys.fact_replica(2, spec.id), replica),
+        (keys.status_replica(1, spec.id), replace(replica, incarnation="1.a", details=lags)),
+        (keys.status_replica(2, spec.id), replica),
     )
     await browser.person("ann", "operator")
     await browser.sign_in("ann")
@@ -151,7 +151,7 @@ async def test_page_and_commands_name_the_node_with_the_primary_and_its_replicas
     group = world.group_id("web")
     now = replace(world.view.assignments[group].record, phase="choose", number=99)
     await world.put(
-        (keys.ASSIGNMENT + group, now), (keys.fact_replica(2, spec.id), replace(replica, number=99, position=(1,)))
+        (keys.ASSIGNMENT + group, now), (keys.status_replica(2, spec.id), replace(replica, number=99, position=(1,)))
     )
     assert 'href="/groups/web/accept-loss"' in (await browser.http.get("/groups/web")).text
     dialog = (await browser.http.get("/groups/web/accept-loss")).text
@@ -323,8 +323,8 @@ async def test_resource_without_news_is_shown_with_its_first_property(browser: B
     await browser.sign_in("ann")
     world, group = browser.world, browser.world.group_id("web")
     (site,) = world.view.resources_of[group].values()
-    proven = {site.id: ResourceFact(state="online", proven_digests=(digest_of(site),))}
-    await world.put((keys.fact_group(1, group), replace(world.view.facts[1, group].record, resources=proven)))
+    proven = {site.id: ResourceStatus(state="online", proven_digests=(digest_of(site),))}
+    await world.put((keys.status_group(1, group), replace(world.view.facts[1, group].record, resources=proven)))
     assert 'site</a><p title="/bin/sleep 9">/bin/sleep 9</p>' in (await browser.http.get("/groups/web")).text
 
 

@@ -128,10 +128,10 @@ def _not_on_target(view: ClusterView, group: str, began_s: float) -> Problem:
     for (node, known_group), known in view.facts.items() if now.cause in {"resource_failed", "returned"} else ():
         if known_group != group or node == now.owner:
             continue
-        for resource, fact in known.record.resources.items():
-            recent = node == now.former or fact.failed_at_s >= began_s - CLOCK_DIFFERENCE_S
-            if fact.last_failure and recent and resource in view.resources:
-                failure = fact.failed_at_s, f"{view.resources[resource].record.name}: {fact.last_failure}"
+        for resource, status in known.record.resources.items():
+            recent = node == now.former or status.failed_at_s >= began_s - CLOCK_DIFFERENCE_S
+            if status.last_failure and recent and resource in view.resources:
+                failure = status.failed_at_s, f"{view.resources[resource].record.name}: {status.last_failure}"
                 failures[node] = max(failure, failures.get(node, failure))
     if failures:
         failed_nodes = sorted(failures, key=failures.__getitem__)  # the first one is the target node

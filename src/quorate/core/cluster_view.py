@@ -23,12 +23,12 @@ from quorate.model.drills import Drill
 from quorate.model.fault_domains import FaultDomainTree
 from quorate.model.fencing import FenceDevice, FenceHistory
 from quorate.model.incident import Incident
-from quorate.model.lapses import LapsesFact
-from quorate.model.membership import FormingRecord, NodeFailures, WatchdogFact
+from quorate.model.lapses import LapsesStatus
+from quorate.model.membership import FormingRecord, NodeFailures, WatchdogStatus
 from quorate.model.nodes import ClusterIntent, ClusterSpec, EvictedNode, NodeIntent, NodeSpec
 from quorate.model.planned_moves import PlannedMoves
-from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER, ForcedQuorum, QuorumFact, QuorumSpec
-from quorate.model.quorum.store_member import MemberFact
+from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER, ForcedQuorum, QuorumSpec, QuorumStatus
+from quorate.model.quorum.store_member import MemberStatus
 from quorate.model.quorum.witness_host import EnrolledWitness
 from quorate.model.records import Change, KeyValue, Position
 from quorate.model.resources.copies import (
@@ -43,20 +43,20 @@ from quorate.model.resources.copies import (
 )
 from quorate.model.resources.names import full_name
 from quorate.model.resources.registered_type import RegisteredType
-from quorate.model.resources.replication import ReplicaFact, ReplicationRecord
-from quorate.model.resources.type_reports import TypesFact
-from quorate.model.resources.units import UnitsFact
-from quorate.model.resources.unmanaged import ServersFact
-from quorate.model.resources.workload import Assignment, GroupFact, GroupIntent, GroupSetSpec, GroupSpec, ResourceSpec
+from quorate.model.resources.replication import ReplicaStatus, ReplicationRecord
+from quorate.model.resources.type_reports import TypesStatus
+from quorate.model.resources.units import UnitsStatus
+from quorate.model.resources.unmanaged import ServersStatus
+from quorate.model.resources.workload import Assignment, GroupIntent, GroupSetSpec, GroupSpec, GroupStatus, ResourceSpec
 from quorate.model.sessions import Password, SignedIn, SignInLink
-from quorate.model.shared_keys import KeyChange, KeyFact
-from quorate.model.topology import AdaptersFact, NetworkSpec, PathsFact
+from quorate.model.shared_keys import KeyChange, KeyStatus
+from quorate.model.topology import AdaptersStatus, NetworkSpec, PathsStatus
 from quorate.model.users import UserCertificate
 from quorate.model.versions import Software
 
 T = TypeVar("T")
 V = TypeVar("V")
-F = TypeVar("F", QuorumFact, MemberFact)
+F = TypeVar("F", QuorumStatus, MemberStatus)
 N = TypeVar("N", GroupSpec, GroupSetSpec, NetworkSpec, FenceDevice, AlertReceiver)
 
 _NO_CLUSTER = ClusterSpec(name="", id="")
@@ -106,17 +106,17 @@ _TABLES: Final[dict[str, Callable[[ClusterView, str, _Record], None]]] = {
     keys.EVICTED: lambda view, name, record: record.put(view.evicted, int(name), EvictedNode),
 }
 """How to store the records from which nothing else is derived, by the prefix of their keys."""
-_FACT_TABLES: Final[dict[str, Callable[[ClusterView, str, _Record], None]]] = {
-    "quorum": lambda view, node, record: record.put(view.quorum_facts, int(node), QuorumFact),
-    "adapters": lambda view, node, record: record.put(view.adapters, int(node), AdaptersFact),
+_STATUS_TABLES: Final[dict[str, Callable[[ClusterView, str, _Record], None]]] = {
+    "quorum": lambda view, node, record: record.put(view.quorum_statuses, int(node), QuorumStatus),
+    "adapters": lambda view, node, record: record.put(view.adapters, int(node), AdaptersStatus),
     "software": lambda view, node, record: record.put(view.software, int(node), Software),
-    "watchdog": lambda view, node, record: record.put(view.watchdogs, int(node), WatchdogFact),
-    "lapses": lambda view, node, record: record.put(view.lapses, int(node), LapsesFact),
-    "units": lambda view, node, record: record.put(view.units, int(node), UnitsFact),
-    "servers": lambda view, node, record: record.put(view.servers, int(node), ServersFact),
-    "types": lambda view, node, record: record.put(view.types, int(node), TypesFact),
-    "store": lambda view, node, record: record.put(view.store_members, int(node), MemberFact),
-    "keys": lambda view, node, record: record.put(view.key_facts, int(node), KeyFact),
+    "watchdog": lambda view, node, record: record.put(view.watchdogs, int(node), WatchdogStatus),
+    "lapses": lambda view, node, record: record.put(view.lapses, int(node), LapsesStatus),
+    "units": lambda view, node, record: record.put(view.units, int(node), UnitsStatus),
+    "servers": lambda view, node, record: record.put(view.servers, int(node), ServersStatus),
+    "types": lambda view, node, record: record.put(view.types, int(node), TypesStatus),
+    "store": lambda view, node, record: record.put(view.store_members, int(node), MemberStatus),
+    "keys": lambda view, node, record: record.put(view.key_statuses, int(node), KeyStatus),
 }
 _TOUCH_ALL: Final = frozenset(
     {keys.MEMBER, keys.COORDINATOR, keys.JOIN, keys.FORMED, keys.INTENT_CLUSTER, keys.INTENT_NODE}
@@ -137,12 +137,12 @@ class ClusterView:
         self.evicted: dict[int, Known[EvictedNode]] = {}
         self.software: dict[int, Known[Software]] = {}
         self.node_failures: dict[int, Known[NodeFailures]] = {}
-        self.watchdogs: dict[int, Known[WatchdogFact]] = {}
-        self.lapses: dict[int, Known[LapsesFact]] = {}
-        self.units: dict[int, Known[UnitsFact]] = {}
+        self.watchdogs: dict[int, Known[WatchdogStatus]] = {}
+        self.lapses: dict[int, Known[LapsesStatus]] = {}
+        self.units: dict[int, Known[UnitsStatus]] = {}
         """What each node reports about the systemd units of resources."""
-        self.servers: dict[int, Known[ServersFact]] = {}
-        self.types: dict[int, Known[TypesFact]] = {}
+        self.servers: dict[int, Known[ServersStatus]] = {}
+        self.types: dict[int, Known[TypesStatus]] = {}
         """The resource types that each node cannot use."""
         self.registered_types: dict[str, Known[RegisteredType]] = {}
         self.incidents: dict[str, Known[Incident]] = {}
@@ -186,8 +186,8 @@ class ClusterView:
         self.assignments: dict[str, Known[Assignment]] = {}
         self.last_assigned: Known[bytes] | None = None
         self.last_specified: Known[bytes] | None = None
-        self.facts: dict[tuple[int, str], Known[GroupFact]] = {}
-        self._facts_of: dict[str, dict[int, Known[GroupFact]]] = {}
+        self.facts: dict[tuple[int, str], Known[GroupStatus]] = {}
+        self._statuses_of: dict[str, dict[int, Known[GroupStatus]]] = {}
         """The same statuses indexed by group, because few of a cluster's many nodes report on any one group."""
         self.occupancy = Occupancy()
         self.backup: Known[BackupStatus] | None = None
@@ -195,17 +195,17 @@ class ClusterView:
         """The states of checkpoints, by resource and checkpoint."""
         self.replication: dict[str, Known[ReplicationRecord]] = {}
         """The replication record of each replicated resource: what is certain about its replicas."""
-        self.replicas: dict[str, dict[int, Known[ReplicaFact]]] = {}
+        self.replicas: dict[str, dict[int, Known[ReplicaStatus]]] = {}
         """What each node reports about its replica, by resource and node."""
         self.quorum: Known[QuorumSpec] | None = None
         self.forced: Known[ForcedQuorum] | None = None
-        self.quorum_facts: dict[int, Known[QuorumFact]] = {}
+        self.quorum_statuses: dict[int, Known[QuorumStatus]] = {}
         self.networks: dict[str, Known[NetworkSpec]] = {}
-        self.adapters: dict[int, Known[AdaptersFact]] = {}
-        self.store_members: dict[int, Known[MemberFact]] = {}
+        self.adapters: dict[int, Known[AdaptersStatus]] = {}
+        self.store_members: dict[int, Known[MemberStatus]] = {}
         self.key_change: Known[KeyChange] | None = None
         self.cluster_certificate: Known[ClusterCertificate] | None = None
-        self.key_facts: dict[int, Known[KeyFact]] = {}
+        self.key_statuses: dict[int, Known[KeyStatus]] = {}
         """What each node reports about its keys, by node; `QUORUM_VOTER` stands for a witness host."""
         self.witnesses: dict[str, Known[EnrolledWitness]] = {}
         self.unadmitted_members: frozenset[int] = frozenset()
@@ -235,7 +235,7 @@ class ClusterView:
         """Stands in for the revisions of all deleted keys: a change up to this revision is a duplicate."""
 
     @property
-    def paths(self) -> Mapping[int, Known[PathsFact]]:
+    def paths(self) -> Mapping[int, Known[PathsStatus]]:
         """For each node: which peers it hears on which network, as it last wrote to the store."""
         return self.authority.paths
 
@@ -244,9 +244,9 @@ class ClusterView:
         """The store position up to which this view is complete."""
         return self.authority.position
 
-    def reports_about(self, group: str) -> Iterator[tuple[int, GroupFact]]:
+    def reports_about(self, group: str) -> Iterator[tuple[int, GroupStatus]]:
         """Yield each node's status of a group, ordered by node number."""
-        for node, known in sorted(self._facts_of.get(group, {}).items()):
+        for node, known in sorted(self._statuses_of.get(group, {}).items()):
             if node in self.nodes:
                 yield node, known.record
 
@@ -317,8 +317,8 @@ class ClusterView:
             second, slash, name = name.partition("/")
             prefix += second + slash
         match prefix:
-            case keys.FACT:
-                self._store_fact(name, record)
+            case keys.STATUS:
+                self._store_status(name, record)
             case keys.ASSIGNMENT:
                 self._store_assignment(name, record)
             case keys.INTENT_GROUP:
@@ -345,24 +345,24 @@ class ClusterView:
         if prefix in _TOUCH_ALL:
             self.touched_all = True
 
-    def _store_fact(self, name: str, record: _Record) -> None:
+    def _store_status(self, name: str, record: _Record) -> None:
         node, _, rest = name.partition("/")
         if rest.startswith("group/"):
             group = rest.removeprefix("group/")
-            record.put(self.facts, (int(node), group), GroupFact)
-            _replace_entry(self._facts_of, group, int(node), self.facts.get((int(node), group)))
+            record.put(self.facts, (int(node), group), GroupStatus)
+            _replace_entry(self._statuses_of, group, int(node), self.facts.get((int(node), group)))
             self.touched.add(group)
             if (known := self.assignments.get(group)) is not None and known.record.phase != "run":
                 self._count_group(group)
         elif rest.startswith("replica/"):
             resource = rest.removeprefix("replica/")
-            _replace_entry(self.replicas, resource, int(node), record.read(ReplicaFact))
+            _replace_entry(self.replicas, resource, int(node), record.read(ReplicaStatus))
             self._touch_group_of(resource)
         elif rest.startswith("check/"):
             _replace_entry(self.check_reports, rest.removeprefix("check/"), int(node), record.read(CheckReport))
             self.touched.update(group for group, known in self.groups.items() if known.record.needs_checks)
-        elif rest in _FACT_TABLES:
-            _FACT_TABLES[rest](self, node, record)
+        elif rest in _STATUS_TABLES:
+            _STATUS_TABLES[rest](self, node, record)
             if rest in {"units", "servers", "types"}:
                 self.touched_all = True
 
@@ -472,8 +472,8 @@ class ClusterView:
         if spec is None or assignment is None:
             self.occupancy.put(group, None)
             return
-        fact = self.fact(assignment.record)
-        self.occupancy.put(group, share_of(spec.record, self.intent(group), assignment.record, fact))
+        group_status = self.group_status(assignment.record)
+        self.occupancy.put(group, share_of(spec.record, self.intent(group), assignment.record, group_status))
 
     def _count_votes(self) -> None:
         """Update which nodes vote.
@@ -519,11 +519,11 @@ class ClusterView:
         """The cluster's spec; the defaults before this view has read the store."""
         return self.cluster.record if self.cluster is not None else _NO_CLUSTER
 
-    def quorum_fact(self, node: int) -> QuorumFact | None:
+    def quorum_status(self, node: int) -> QuorumStatus | None:
         """Return a node's quorum storage status from its current incarnation, or None."""
-        return self._current_status(self.quorum_facts, node)
+        return self._current_status(self.quorum_statuses, node)
 
-    def store_member_fact(self, node: int) -> MemberFact | None:
+    def store_member_status(self, node: int) -> MemberStatus | None:
         """Return the status of a node's etcd member from its current incarnation, or None."""
         return self._current_status(self.store_members, node)
 
@@ -536,10 +536,12 @@ class ClusterView:
 
     def quorum_holder(self) -> int:
         """Return the node that controls the quorum storage, according to the nodes' reports; 0 if no node does."""
-        facts = ((node, self.quorum_fact(node)) for node in sorted(self.nodes))
-        return next((node for node, fact in facts if fact is not None and fact.controls_storage), 0)
+        statuses = ((node, self.quorum_status(node)) for node in sorted(self.nodes))
+        return next(
+            (node for node, group_status in statuses if group_status is not None and group_status.controls_storage), 0
+        )
 
-    def quorum_member_report(self) -> QuorumFact | None:
+    def quorum_member_report(self) -> QuorumStatus | None:
         """Return the status of the quorum resource's etcd member.
 
         The node that controls the quorum storage reports it. If the member runs on a witness host, any node that
@@ -547,9 +549,13 @@ class ClusterView:
         """
         if self.quorum_spec.kind != "witness":
             holder = self.quorum_holder()
-            return self.quorum_fact(holder) if holder else None
-        facts = [fact for node in sorted(self.nodes) if (fact := self.quorum_fact(node)) is not None and fact.reached]
-        return next((fact for fact in facts if fact.runs), facts[0] if facts else None)
+            return self.quorum_status(holder) if holder else None
+        statuses = [
+            group_status
+            for node in sorted(self.nodes)
+            if (group_status := self.quorum_status(node)) is not None and group_status.reached
+        ]
+        return next((status for status in statuses if status.runs), statuses[0] if statuses else None)
 
     def voters_up(self) -> frozenset[int]:
         """Return the voters that are up. Voters whose vote is still pending are not included."""
@@ -564,7 +570,7 @@ class ClusterView:
         failing = {
             node
             for node in self.store_members
-            if (member_report := self.store_member_fact(node)) and member_report.fails
+            if (member_report := self.store_member_status(node)) and member_report.fails
         }
         up = (self.authority.up().keys() | self.unadmitted_members & self.authority.joins.keys()) - failing
         quorum_report = self.quorum_member_report()
@@ -587,7 +593,7 @@ class ClusterView:
         known = self.authority.members.get(assignment.owner)
         return known is not None and (known.record.state, known.record.incarnation) == ("up", assignment.incarnation)
 
-    def fact(self, assignment: Assignment) -> GroupFact | None:
+    def group_status(self, assignment: Assignment) -> GroupStatus | None:
         """Return the group's status as its owner reported it under exactly this assignment (rule 14).
 
         Return None if the owner has not reported under this assignment: the group then counts as offline.
@@ -595,9 +601,9 @@ class ClusterView:
         known = self.facts.get((assignment.owner, assignment.group))
         if known is None:
             return None
-        fact = known.record
-        current = fact.incarnation == assignment.incarnation and fact.number == assignment.number
-        return fact if current else None
+        group_status = known.record
+        current = group_status.incarnation == assignment.incarnation and group_status.number == assignment.number
+        return group_status if current else None
 
     def readers_of(self, groups: Iterable[str]) -> set[str]:
         """Return the groups whose clients read from the replicas of any of these groups."""

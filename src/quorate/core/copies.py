@@ -24,17 +24,17 @@ def health_of(view: ClusterView, copy: str) -> CopyHealth:
     counting = [spec for spec in members if spec.critical] or list(members)
     if not counting or not all(should_be_online(spec, intent) for spec in counting):
         return "absent"
-    fact = view.fact(known.record)
-    if fact is None or any(spec.id not in fact.resources for spec in counting):
+    status = view.group_status(known.record)
+    if status is None or any(spec.id not in status.resources for spec in counting):
         return "starts"
-    reports = (fact.resources[spec.id] for spec in counting)
+    reports = (status.resources[spec.id] for spec in counting)
     down = [one for one in reports if one.working_state != "online" and not one.is_spare]
     if not down:
         return "works"
-    is_lasting = fact.gives_up is not None or any(
+    is_lasting = status.gives_up is not None or any(
         one.exhausted or one.retries or one.state == "unable_to_stop" for one in down
     )
-    if is_lasting and fact.clear_failures == intent.clear_failures:
+    if is_lasting and status.clear_failures == intent.clear_failures:
         return "failed"
     return "absent" if any(one.awaits_node_check for one in down) else "starts"
 
@@ -93,8 +93,8 @@ def groups_that_need(view: ClusterView, copy: str) -> list[str]:
         known = view.assignments.get(own)
         if known is None or known.record.owner != node or name not in map(str.casefold, spec.needs_copy_of):
             continue
-        fact = view.fact(known.record)
-        if wants_online(view.intent(own)) and not (fact is not None and fact.stopped):
+        status = view.group_status(known.record)
+        if wants_online(view.intent(own)) and not (status is not None and status.stopped):
             found.append(spec.name)
     return sorted(found)
 

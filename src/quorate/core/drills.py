@@ -64,8 +64,8 @@ def drill_violations(view: ClusterView, drill: Drill, decision_time: DecisionTim
         found += _staying_groups(view, drill, decision_time)
     if drill.kind == "crash" and (known := view.resources.get(drill.resource)) is not None:
         spec, assigned = known.record, view.assignments.get(known.record.group)
-        fact = view.fact(assigned.record) if assigned is not None else None
-        restarts = fact.resources[spec.id].restarts if fact is not None and spec.id in fact.resources else 0
+        status = view.group_status(assigned.record) if assigned is not None else None
+        restarts = status.resources[spec.id].restarts if status is not None and spec.id in status.resources else 0
         if not spec.restart_action or restarts >= spec.restart_threshold:
             found.append(error("drill_without_restart", where="drill", resource=view.resource_name(spec)))
     if drill.kind in {"kill", "isolate"}:

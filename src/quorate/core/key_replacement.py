@@ -11,10 +11,10 @@ from collections.abc import Collection, Mapping
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.quorum.configuration import QUORUM_VOTER
-from quorate.model.shared_keys import KEY_STEPS, KeyChange, KeyFact, NodeKeys, certificates
+from quorate.model.shared_keys import KEY_STEPS, KeyChange, KeyStatus, NodeKeys, certificates
 
 
-def next_state(change: KeyChange, key_progress: Mapping[int, KeyFact], up: Collection[int]) -> KeyChange | None:
+def next_state(change: KeyChange, key_progress: Mapping[int, KeyStatus], up: Collection[int]) -> KeyChange | None:
     """Return the next state of a key rotation, for the coordinator to record; None if nothing changes now.
 
     The first node that takes the step *accept* generates the new keys. If it is lost before another node has them,
@@ -40,13 +40,13 @@ def participants(view: ClusterView) -> frozenset[int]:
     )
 
 
-def holders(change: KeyChange, key_progress: Mapping[int, KeyFact], up: Collection[int]) -> tuple[int, ...]:
+def holders(change: KeyChange, key_progress: Mapping[int, KeyStatus], up: Collection[int]) -> tuple[int, ...]:
     """Return the nodes that are up and already have the new keys."""
     nodes = (node for node in up if node != QUORUM_VOTER and node in key_progress)
     return tuple(sorted(node for node in nodes if key_progress[node].number >= change.number))
 
 
-def missed_step(change: KeyChange, progress: KeyFact) -> bool:
+def missed_step(change: KeyChange, progress: KeyStatus) -> bool:
     """Return True if the rotation is recorded as done, but the node with this progress still accepts the old keys.
 
     The node was off during the last steps, or an evicted machine has changed the record of the rotation. Such a machine

@@ -30,7 +30,9 @@ def outdated_members(view: ClusterView) -> list[int]:
 
 def can_spare(view: ClusterView, node: int) -> bool:
     """Return True if the working etcd members have a majority without the member of this node."""
-    failing = {one for one in view.authority.up() if (fact := view.store_member_fact(one)) is not None and fact.fails}
+    failing = {
+        one for one in view.authority.up() if (status := view.store_member_status(one)) is not None and status.fails
+    }
     return not view.authority.pending_voters and has_majority(
         view.authority.voters, view.voters_up() - failing - {node}
     )
@@ -54,5 +56,7 @@ def _have_lease(view: ClusterView) -> bool:
 
 def _elections_ms(view: ClusterView) -> dict[int, int]:
     """Return the election timeout that each voter that is up reports; 0 if it reports none."""
-    facts = {node: view.store_member_fact(node) for node in sorted(view.authority.voters & view.authority.up().keys())}
-    return {node: fact.election_ms if fact is not None else 0 for node, fact in facts.items()}
+    statuses = {
+        node: view.store_member_status(node) for node in sorted(view.authority.voters & view.authority.up().keys())
+    }
+    return {node: status.election_ms if status is not None else 0 for node, status in statuses.items()}

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from quorate.core.cluster_view import ClusterView
-from quorate.model.resources.type_reports import TypesFact
+from quorate.model.resources.type_reports import TypesStatus
 from quorate.model.resources.workload import Reason, ResourceSpec
 
 
@@ -39,10 +39,10 @@ def awaited_type(view: ClusterView, node: int, types: Iterable[str]) -> Reason |
     return None
 
 
-def type_report(view: ClusterView, node: int) -> TypesFact:
+def type_report(view: ClusterView, node: int) -> TypesStatus:
     """Return what a node has last reported about resource types."""
     known = view.types.get(node)
-    return known.record if known is not None else TypesFact()
+    return known.record if known is not None else TypesStatus()
 
 
 def has_type_somewhere(view: ClusterView, name: str) -> bool:

@@ -16,9 +16,9 @@ from typing import Final
 from quorate.model.base import LocalValue, MutableState, field
 from quorate.model.resources.workload import (
     Assignment,
-    GroupFact,
     GroupIntent,
     GroupSpec,
+    GroupStatus,
     SeparationLevel,
     wants_online,
 )
@@ -172,7 +172,7 @@ def _note(groups: set[str], group: str, sign: int) -> None:
 
 
 def share_of(
-    spec: GroupSpec, intent: GroupIntent, assignment: Assignment | None, fact: GroupFact | None
+    spec: GroupSpec, intent: GroupIntent, assignment: Assignment | None, status: GroupStatus | None
 ) -> Share | None:
     """Return on which node a group counts and what it uses there.
 
@@ -180,10 +180,10 @@ def share_of(
     """
     if assignment is None or not wants_online(intent):
         return None
-    if assignment.phase == "hold" and fact is not None and fact.stopped:
+    if assignment.phase == "hold" and status is not None and status.stopped:
         return None
     on_its_way = assignment.phase == "stop" and assignment.to not in (0, assignment.owner)
-    leaving = assignment.owner if on_its_way and not (fact is not None and fact.stopped) else 0
+    leaving = assignment.owner if on_its_way and not (status is not None and status.stopped) else 0
     return share_on(spec, assignment.to or assignment.owner, leaving)
 
 

@@ -9,7 +9,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Severity, error, warning
-from quorate.model.resources.unmanaged import MACHINE_TYPE, ServersFact
+from quorate.model.resources.unmanaged import MACHINE_TYPE, ServersStatus
 from quorate.model.resources.workload import STOPPED_STATES, Reason, ResourceSpec, should_be_online
 
 FIRST_RELEASE: Final = 4
@@ -20,11 +20,11 @@ LeaseState = Literal["valid", "awaited", "missing"]
 """A lease is *awaited* for a short time after the daemon has started."""
 
 
-def servers_report(view: ClusterView, node: int) -> ServersFact:
+def servers_report(view: ClusterView, node: int) -> ServersStatus:
     """Return the status of unmanaged servers from the current incarnation of a node."""
     known, member = view.servers.get(node), view.authority.members.get(node)
     if known is None or member is None or known.record.incarnation != member.record.incarnation:
-        return ServersFact()
+        return ServersStatus()
     return known.record
 
 
@@ -64,8 +64,8 @@ def machine_action(
     now = view.assignments.get(spec.record.group) if spec is not None else None
     if spec is None or now is None:
         return "undecided" if lease == "valid" else "report"
-    fact = view.fact(now.record)
-    state = fact.resources[resource].state if fact is not None and resource in fact.resources else "offline"
+    status = view.group_status(now.record)
+    state = status.resources[resource].state if status is not None and resource in status.resources else "offline"
     if now.record.owner != node:
         is_second = state == "online" and now.record.owner in view.authority.up()
         return "stop" if may_stop and (is_guarded or is_second) else "report"
@@ -79,11 +79,11 @@ def running_servers(view: ClusterView, resource: str) -> list[Problem]:
     found = list[Problem]()
     for node in sorted(_reporting(view, resource)):
         server = replace(view.servers[node].record.running[resource], is_allowed=False)
-        found += server_problems(ServersFact(running={resource: server}), node_name(view, node))
+        found += server_problems(ServersStatus(running={resource: server}), node_name(view, node))
     return found
 
 
-def server_problems(report: ServersFact, node: str) -> list[Problem]:
+def server_problems(report: ServersStatus, node: str) -> list[Problem]:
     """Return a problem for each server in the report of the node with this name."""
     running = []
     for one in report.running.values():

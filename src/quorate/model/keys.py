@@ -32,8 +32,8 @@ INTENT_GROUP = "intent/group/"
 ASSIGNMENT = "assignment/"
 LAST_ASSIGNED = "last-assigned"
 """An empty record that every transaction with assignments rewrites. Its revision guards the next one."""
-FACT = "fact/"
-FactKind = Literal[
+STATUS = "fact/"
+StatusKind = Literal[
     "adapters", "keys", "lapses", "paths", "quorum", "servers", "software", "store", "types", "units", "watchdog"
 ]
 """The kinds of status that a node reports: network interfaces (`adapters`), key rotation progress, suspensions and
@@ -133,7 +133,7 @@ REPLICA = (
     "intent/",
     ASSIGNMENT,
     LAST_ASSIGNED,
-    FACT,
+    STATUS,
     NAME,
     USER,
     WITNESS,
@@ -168,24 +168,24 @@ def join(node: int) -> str:
     return f"{JOIN}{node}"
 
 
-def fact(node: int, kind: FactKind) -> str:
+def status(node: int, kind: StatusKind) -> str:
     """Return the key of a node's status record of this kind."""
-    return f"{FACT}{node}/{kind}"
+    return f"{STATUS}{node}/{kind}"
 
 
-def fact_group(node: int, group: str) -> str:
+def status_group(node: int, group: str) -> str:
     """Return the key of a node's status record for a group that it owns."""
-    return f"{FACT}{node}/group/{group}"
+    return f"{STATUS}{node}/group/{group}"
 
 
-def fact_replica(node: int, resource: str) -> str:
+def status_replica(node: int, resource: str) -> str:
     """Return the key of a node's status record for its replica of a resource."""
-    return f"{FACT}{node}/replica/{resource}"
+    return f"{STATUS}{node}/replica/{resource}"
 
 
-def fact_check(node: int, check: str) -> str:
+def status_check(node: int, check: str) -> str:
     """Return the key of a node's result for a check."""
-    return f"{FACT}{node}/check/{check.casefold()}"
+    return f"{STATUS}{node}/check/{check.casefold()}"
 
 
 def name(kind: str, text: str) -> str:

@@ -44,7 +44,7 @@ class Pause(Value, frozen=True, kw_only=True):
     length_ms: int
 
 
-class LapsesFact(Value, frozen=True, kw_only=True):
+class LapsesStatus(Value, frozen=True, kw_only=True):
     """The last suspension of a node, and its longest pauses within `PAUSES_KEPT_S`."""
 
     resumption: Resumption | None = None

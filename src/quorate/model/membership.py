@@ -105,7 +105,7 @@ class NodeFailures(Value, frozen=True, kw_only=True):
     (`core.membership.expulsion_limit`)."""
 
 
-class WatchdogFact(Value, frozen=True, kw_only=True):
+class WatchdogStatus(Value, frozen=True, kw_only=True):
     """A node's watchdog status: the incarnation in which it was armed, and its timeout."""
 
     incarnation: str

@@ -36,7 +36,7 @@ class KeyChange(Value, frozen=True, kw_only=True):
     """The node that is executing the step. Nodes take turns, because each must restart its etcd member."""
 
 
-class KeyFact(Value, frozen=True, kw_only=True):
+class KeyStatus(Value, frozen=True, kw_only=True):
     """One node's progress: it has completed `step` of rotation `number`."""
 
     number: int
@@ -67,7 +67,7 @@ class NodeKeys(Value, frozen=True, kw_only=True):
     sent with the first key in `heartbeat_keys`. New secrets are encrypted with the last key in `secret_keys`.
     """
 
-    key_progress: KeyFact
+    key_progress: KeyStatus
     node_authorities: str
     node_authority_key: str
     user_authorities: str

@@ -60,7 +60,7 @@ class NetworkSpec(Value, frozen=True, kw_only=True):
         return DEFAULT_METRIC - 10 if self.role == "cluster" else DEFAULT_METRIC
 
 
-class AdapterFact(Value, frozen=True, kw_only=True):
+class AdapterStatus(Value, frozen=True, kw_only=True):
     """One network card of a node. `addresses` have prefix lengths. Addresses that belong to groups are left out."""
 
     name: str
@@ -72,18 +72,18 @@ class AdapterFact(Value, frozen=True, kw_only=True):
     """True if the card has a strict reverse path filter (rp_filter = 1)."""
 
 
-class AdaptersFact(Value, frozen=True, kw_only=True):
+class AdaptersStatus(Value, frozen=True, kw_only=True):
     """A node's report about all its network cards that have addresses."""
 
     node: int
     incarnation: str
-    adapters: tuple[AdapterFact, ...] = ()
+    adapters: tuple[AdapterStatus, ...] = ()
     other_machine_at_s: float = 0.0
     """The wall time at which a different machine first reported as this node, by that machine's own clock. 0.0 means
     never."""
 
 
-class PathsFact(Value, frozen=True, kw_only=True):
+class PathsStatus(Value, frozen=True, kw_only=True):
     """A node's report about the nodes whose heartbeats it receives: the node numbers by the id of the network."""
 
     node: int

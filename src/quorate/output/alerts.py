@@ -28,14 +28,14 @@ def target_of(receiver: AlertReceiverView) -> str:
 
 def receiver_page(found: AlertReceiverView) -> Page:
     """Return the page of one receiver."""
-    facts = (
+    details = (
         ("receiver", found.name),
         (found.way, target_of(found)),
         *zip(("from severity", "kinds"), _filters(found), strict=True),
         *((name, value) for name in ("server", "sender", "user") if (value := getattr(found, name))),
         *((name, "(missing)" if name in found.secrets_missing else "(set)") for name in found.secrets),
     )
-    return Page((Section(facts=facts),))
+    return Page((Section(facts=details),))
 
 
 def alerts_page(found: AlertList) -> Page:

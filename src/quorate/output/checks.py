@@ -33,7 +33,7 @@ def checks_page(found: CheckList) -> Page:
 
 def check_page(found: CheckView) -> Page:
     """Return the page of one check."""
-    facts = (
+    details = (
         ("check", found.name),
         *(("target", target) for target in found.targets),
         *((name, value) for name in ("user", "description") if (value := getattr(found, name))),
@@ -43,4 +43,4 @@ def check_page(found: CheckView) -> Page:
         ("needed by", ", ".join(found.groups) or "no group"),
     )
     rows = tuple((one.node, one.state, plain_time(one.since) or "-", one.problem or "-") for one in found.nodes)
-    return Page((Section(facts=facts), Section(table=Table(("node", "state", "since", "last error"), rows))))
+    return Page((Section(facts=details), Section(table=Table(("node", "state", "since", "last error"), rows))))

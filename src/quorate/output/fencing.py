@@ -31,7 +31,7 @@ def _result(call: FenceAttemptView | FenceCheck) -> str:
 
 def fence_page(device: FenceDeviceView) -> Page:
     """Return the page of one fence device."""
-    facts = (
+    details = (
         ("device", device.name),
         ("agent", device.agent),
         *((f"node {node}", f"plug {plug}") for node, plug in device.plugs.items()),
@@ -48,7 +48,7 @@ def fence_page(device: FenceDeviceView) -> Page:
         (a.at, a.node, a.action, _result(a), f"{a.duration_ms} ms", a.by, a.detail or "-") for a in device.history
     )
     columns = ("time", "node", "action", "result", "duration", "called by", "detail")
-    return Page((Section(facts=facts), Section("Calls", table=Table(columns, rows))))
+    return Page((Section(facts=details), Section("Calls", table=Table(columns, rows))))
 
 
 def fence_test_page(found: FenceTest) -> Page:

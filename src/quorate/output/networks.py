@@ -48,7 +48,7 @@ def interface_table(interfaces: tuple[InterfaceView, ...]) -> Table:
 
 def network_page(network: NetworkView) -> Page:
     """Return the page of one network."""
-    facts = (
+    details = (
         ("network", f"{network.name} ({network.id})"),
         ("state", network.state),
         ("role", network.role),
@@ -59,12 +59,12 @@ def network_page(network: NetworkView) -> Page:
         ),
         ("description", network.description or "-"),
     )
-    return Page((Section(facts=facts), Section("Interfaces", table=interface_table(network.interfaces))))
+    return Page((Section(facts=details), Section("Interfaces", table=interface_table(network.interfaces))))
 
 
 def interface_page(interface: InterfaceView) -> Page:
     """Return the page of one network interface."""
-    facts = (
+    details = (
         ("interface", f"{interface.name} ({interface.id})"),
         ("state", interface.state),
         ("node", interface.node),
@@ -75,7 +75,7 @@ def interface_page(interface: InterfaceView) -> Page:
         ("cannot reach", ", ".join(interface.unreachable) or "-"),
         ("description", interface.description or "-"),
     )
-    return Page((Section(facts=facts),))
+    return Page((Section(facts=details),))
 
 
 def matrix_page(matrix: PathMatrix) -> Page:

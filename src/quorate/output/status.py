@@ -28,7 +28,7 @@ def status_headline(status: ClusterStatus) -> str:
     return f"Cluster {status.name} has {problems}: {up} of {counted(len(status.nodes), 'node')} up, {groups}."
 
 
-def cluster_facts(status: ClusterStatus, *, verbose: bool = False) -> tuple[tuple[str, str], ...]:
+def cluster_details(status: ClusterStatus, *, verbose: bool = False) -> tuple[tuple[str, str], ...]:
     """Return the votes, timings and other details of the whole cluster."""
     bound = f"{status.takeover_bound_s * 1000:.0f} ms, plus the start of the resources (profile {status.profile})"
     seen, last = status.as_of, status.backup
@@ -38,7 +38,7 @@ def cluster_facts(status: ClusterStatus, *, verbose: bool = False) -> tuple[tupl
         ("coordinator", (status.coordinator or "none") + f", epoch {status.epoch}" * verbose),
         ("quorum", "not known" if is_outdated(status) else _votes(status.store)),
         ("takeover", bound),
-        *_heartbeat_facts(status.heartbeat_intervals),
+        *_heartbeat_details(status.heartbeat_intervals),
         ("lease", f"{status.lease_ms} ms"),
         *(("no suspension", f"on {node}: {why}") for node, why in status.cannot_suspend.items()),
         *(("advice", f"{one.what}; {one.remedy}") for one in status.advice),
@@ -57,7 +57,7 @@ def _votes(store: StoreView) -> str:
     return f"{up}, {store.majority} needed; {outlook}" + ("; votes are static" if store.votes == "static" else "")
 
 
-def _heartbeat_facts(heartbeat_intervals: tuple[HeartbeatIntervalsView, ...]) -> tuple[tuple[str, str], ...]:
+def _heartbeat_details(heartbeat_intervals: tuple[HeartbeatIntervalsView, ...]) -> tuple[tuple[str, str], ...]:
     """Return the heartbeat intervals: one line if all nodes are equally near, otherwise one per distance."""
     used = [pace for pace in heartbeat_intervals if pace.pairs] or [heartbeat_intervals[0]]
     return tuple(

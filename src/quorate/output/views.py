@@ -20,7 +20,7 @@ from quorate.output.networks import interface_page, interface_table, matrix_page
 from quorate.output.page import Page, Section, Table, rest_of_list
 from quorate.output.property_value import value_text
 from quorate.output.replicas import replicas_section, replicas_summary
-from quorate.output.status import cluster_facts, is_outdated, status_headline
+from quorate.output.status import cluster_details, is_outdated, status_headline
 from quorate.output.times import plain_time
 from quorate.schema.alerts import AlertList, AlertReceiverList, AlertReceiverView, AlertTest
 from quorate.schema.changes import OperationList
@@ -97,8 +97,8 @@ def _fencing(value: FenceDeviceList | FenceDeviceView | FenceTest) -> Page:
 
 def _new_token(value: NewToken) -> Page:
     expires = f"the token expires at {plain_time(value.expires_at)} UTC; one machine can join with it"
-    facts = (("token", value.token), ("id", value.id))
-    return Page((Section(facts=facts, sentences=(expires,)),))
+    details = (("token", value.token), ("id", value.id))
+    return Page((Section(facts=details, sentences=(expires,)),))
 
 
 def _type_list(value: TypeList) -> Page:
@@ -158,7 +158,7 @@ def status_page(status: ClusterStatus, *, verbose: bool = False) -> Page:
             *replicas_summary(status.groups, f"Replicas{old}"),
             Section(f"Nodes{old}", table=_nodes(status.nodes)),
             *((Section(f"Networks{old}", table=networks),) if status.networks else ()),
-            Section("Cluster", facts=cluster_facts(status, verbose=verbose)),
+            Section("Cluster", facts=cluster_details(status, verbose=verbose)),
         )
     )
 
@@ -182,12 +182,12 @@ def _certificate(shown: ClusterCertificateView) -> Page:
     if not shown.names:
         return Page((Section(facts=(("certificate", "none, because the cluster has no address of its own"),)),))
     source = "an administrator" if shown.from_site else "the cluster itself"
-    facts = (
+    details = (
         ("addresses and names", ", ".join(shown.names)),
         ("given by", source if shown.certificate else "the cluster itself, within the next seconds"),
         *((("valid until", f"{plain_time(shown.expires_at)} UTC"),) if shown.expires_at else ()),
     )
-    return Page((Section(facts=facts),))
+    return Page((Section(facts=details),))
 
 
 def _type_checks(shown: TypeCheckResult) -> Page:
@@ -217,14 +217,14 @@ def _resource_type(shown: TypeView) -> Page:
         )
         for one in shown.properties
     )
-    facts = (
+    details = (
         ("type", shown.name),
         ("description", shown.description),
         ("required proof", shown.required_proof),
         *((("registered version" if shown.is_registered else "version", shown.version),) if shown.version else ()),
     )
     properties = Section(table=Table(("property", "default", "meaning"), rows))
-    return Page((Section(facts=facts), properties, *_problems(shown.problems)))
+    return Page((Section(facts=details), properties, *_problems(shown.problems)))
 
 
 def _tokens(shown: TokenList) -> Table:
@@ -310,7 +310,7 @@ def _resources(resources: tuple[ResourceView, ...], *, with_group: bool) -> Tabl
 
 
 def _node(node: NodeView) -> Page:
-    facts = [
+    details = [
         ("node", f"{node.name} (number {node.number})"),
         (
             "state",
@@ -329,12 +329,12 @@ def _node(node: NodeView) -> Page:
         ("version", (node.version or "-") + (f", with etcd {node.etcd}" if node.etcd else "")),
         *((f"process {name}", str(process)) for name, process in node.processes.items()),
     ]
-    return Page((Section(facts=tuple(facts)), *_properties(node.settings)))
+    return Page((Section(facts=tuple(details)), *_properties(node.settings)))
 
 
 def _properties(settings: tuple[SettingView, ...], *more: tuple[str, str]) -> tuple[Section, ...]:
-    facts = (*((one.name, value_text(one.value)) for one in settings), *more)
-    return (Section("Properties", facts=facts),) if facts else ()
+    details = (*((one.name, value_text(one.value)) for one in settings), *more)
+    return (Section("Properties", facts=details),) if details else ()
 
 
 def _failures(counts: FailureCounts) -> str:
@@ -342,7 +342,7 @@ def _failures(counts: FailureCounts) -> str:
 
 
 def _group(group: GroupView) -> Page:
-    facts = (
+    details = (
         ("group", group.name),
         ("state", f"{readable(group.state)} (desired state: {group.desired_state})"),
         ("owner", group.owner or "none") if group.copies is None else ("works on", group.copies.place),
@@ -354,7 +354,7 @@ def _group(group: GroupView) -> Page:
         *((("required proof", str(proof)),) if (proof := group.properties.get("required_proof")) != "lease" else ()),
     )
     why = tuple(filter(None, (group.cause, *group.reasons)))
-    sections = [Section(facts=facts), *_properties(group.settings)]
+    sections = [Section(facts=details), *_properties(group.settings)]
     if why:
         sections.append(Section("Why it came to this node, as things were then", sentences=why))
     sections.append(Section("Resources", table=_resources(group.resources, with_group=False)))
@@ -363,7 +363,7 @@ def _group(group: GroupView) -> Page:
 
 
 def _resource(resource: ResourceView) -> Page:
-    facts = (
+    details = (
         ("resource", resource.full_name),
         ("type", resource.type),
         ("state", f"{readable(resource.state)} (desired state: {resource.desired_state})"),
@@ -384,23 +384,23 @@ def _resource(resource: ResourceView) -> Page:
         *((("possible owners", ", ".join(resource.possible_owners)),) if resource.possible_owners else ()),
     )
     secrets = ((name, "(missing)" if name in resource.secrets_missing else "(set)") for name in resource.secrets)
-    return Page((Section(facts=facts), *_properties(resource.settings, *secrets)))
+    return Page((Section(facts=details), *_properties(resource.settings, *secrets)))
 
 
 def _quorum(found: QuorumView) -> Page:
-    facts = [("model", readable(found.model))]
+    details = [("model", readable(found.model))]
     if found.kind:
         place = ("record" if found.kind in LIGHT_KINDS else "storage", f"{readable(found.kind)} {found.path}")
-        facts.append(("witness host", found.path) if found.kind == "witness" else place)
+        details.append(("witness host", found.path) if found.kind == "witness" else place)
     if found.kind in {"directory", "block_device"}:
-        facts.append(("controlled by", found.holder or "no node"))
+        details.append(("controlled by", found.holder or "no node"))
     if found.kind in LIGHT_KINDS and found.holder:
-        facts.append(("record names", found.holder))
-    facts.append(("votes of lost nodes", "can be removed" if found.dynamic_votes else "stay"))
+        details.append(("record names", found.holder))
+    details.append(("votes of lost nodes", "can be removed" if found.dynamic_votes else "stay"))
     if found.lower_priority_node:
-        facts.append(("lower-priority node", found.lower_priority_node))
+        details.append(("lower-priority node", found.lower_priority_node))
     if not found.settled:
-        facts.append(("in progress", found.waiting or "a vote is being changed"))
+        details.append(("in progress", found.waiting or "a vote is being changed"))
     rows = tuple(
         (
             voter.name,
@@ -412,7 +412,7 @@ def _quorum(found: QuorumView) -> Page:
         for voter in found.voters
     )
     table = Table(("voter", "kind", "state", "votes", "quorum if it fails now"), rows)
-    return Page((Section(facts=tuple(facts)), Section("Voters", table=table), Section(sentences=found.sentences)))
+    return Page((Section(facts=tuple(details)), Section("Voters", table=table), Section(sentences=found.sentences)))
 
 
 def _sets(sets: tuple[GroupSetView, ...]) -> Table:

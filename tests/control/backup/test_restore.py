@@ -48,7 +48,7 @@ MEMBERSHIP_KEYS = (
     keys.MEMBER,
     keys.JOIN,
     keys.ASSIGNMENT,
-    keys.FACT,
+    keys.STATUS,
     keys.SPEC_NODE,
     keys.NODE_FAILURES,
 )
@@ -526,5 +526,5 @@ async def test_restore_removes_a_newer_group_with_its_assignment_and_its_reports
     await world.assign("new", 2)
     await world.report_desired_states("new")
     await put_back(world, archive, force=True)
-    left = await world.store.read(prefixes=(keys.ASSIGNMENT, keys.FACT, keys.SPEC_GROUP, keys.INTENT_GROUP))
+    left = await world.store.read(prefixes=(keys.ASSIGNMENT, keys.STATUS, keys.SPEC_GROUP, keys.INTENT_GROUP))
     assert [item.key for item in left.items if group in item.key] == []

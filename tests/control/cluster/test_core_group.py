@@ -20,8 +20,8 @@ from quorate.model.resources.workload import (
     CORE_ADDRESS,
     CORE_GROUP,
     Assignment,
-    GroupFact,
-    ResourceFact,
+    GroupStatus,
+    ResourceStatus,
 )
 from quorate.model.shared_keys import KeyChange
 from quorate.node.keys.certificate_signer import sign_for_cluster
@@ -187,11 +187,11 @@ async def test_changed_address_is_used_at_once_and_dns_names_lead_to_it(world: N
     for name, address in (("www.example.com", "127.0.1.100"), ("other.example.com", "127.0.1.99")):
         values = {"name": name, "address": address, "server": "127.0.0.1", "key_name": "k", "key": "c2VjcmV0"}
         await make_resource(world, name, "cluster", type="network_name", properties=values)
-    fact = GroupFact(
-        group=CORE_GROUP, incarnation="1.a", number=1, resources={CORE_ADDRESS: ResourceFact(state="online")}
+    status = GroupStatus(
+        group=CORE_GROUP, incarnation="1.a", number=1, resources={CORE_ADDRESS: ResourceStatus(state="online")}
     )
     owner = Assignment(group=CORE_GROUP, owner=1, incarnation="1.a", number=1)
-    await world.put((f"{keys.ASSIGNMENT}{CORE_GROUP}", owner), (keys.fact_group(1, CORE_GROUP), fact))
+    await world.put((f"{keys.ASSIGNMENT}{CORE_GROUP}", owner), (keys.status_group(1, CORE_GROUP), status))
     changed = await run(world, set_cluster(address="127.0.1.101"))
     assert world.view.intent(CORE_GROUP).fail[CORE_ADDRESS].id == changed.operation, "the address is restarted"
     names = {known.record.name: known.record.properties.get("address") for known in world.view.resources.values()}

@@ -27,7 +27,7 @@ from quorate.model.backup.restore import RestoreRequest
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
 from quorate.model.resources.registered_type import MAX_CODE_BYTES, MAX_REGISTERED_TYPES, RegisteredType, version_of
-from quorate.model.resources.type_reports import TypesFact
+from quorate.model.resources.type_reports import TypesStatus
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.tasks.type_reports import TypeReportTask, store_types
@@ -108,7 +108,9 @@ async def test_type_that_is_registered_once_reaches_a_node_that_was_down(
     assert nodes_know_type("own")(cluster.view) == "pending"
     await let_node_follow(cluster, second, node=2)
     versions = {"own": version_of(CODE.encode())}
-    assert [cluster.view.types[node].record for node in (1, 2)] == [TypesFact(versions=versions, received=versions)] * 2
+    assert [cluster.view.types[node].record for node in (1, 2)] == [
+        TypesStatus(versions=versions, received=versions)
+    ] * 2
     assert list_types(cluster.view, cluster.types, "own").registered == versions
 
 
@@ -233,7 +235,7 @@ def test_history_shows_versions_but_no_code_and_reverts_a_replacement(line: Comm
     line.do(prepare(line.world))
     line.do(put_type(line.world))
     old, new = version_of(CODE.encode()), version_of(NEWER.encode())
-    line.do(line.world.put((keys.fact(1, "types"), TypesFact(received={"own": new}))))
+    line.do(line.world.put((keys.status(1, "types"), TypesStatus(received={"own": new}))))
     (tmp_path / "own.py").write_text(NEWER)
     assert line.run("resource", "type", "register", str(tmp_path / "own.py")) == "own: registered\n"
     newest = json.loads(line.run("history", "list", "--json"))["changes"][0]["id"]

@@ -41,7 +41,7 @@ async def refused(world: NodeInMemory) -> list[str]:
 
 async def install(world: NodeInMemory, node: int, release: int) -> None:
     software = Software(version=f"0.{release}.0", release=release, lowest_release=3)
-    await world.put((keys.fact(node, "software"), software))
+    await world.put((keys.status(node, "software"), software))
 
 
 @pytest.mark.conformance("UP-02", "UP-03")
@@ -70,7 +70,7 @@ async def test_functional_level_rises_only_if_all_nodes_are_up_with_the_new_rele
 
 
 async def test_status_names_a_node_that_does_not_run_the_installed_version_yet(world: NodeInMemory) -> None:
-    await world.put((keys.fact(2, "software"), Software(version="0.1", installed_version="0.2")))
+    await world.put((keys.status(2, "software"), Software(version="0.1", installed_version="0.2")))
     (found,) = (one for one in cluster_status(world).problems if one.code == "node_runs_former_version")
     assert found.remedy == "use 0.2, while all groups keep running: quorate node upgrade node2 --wait"
 

@@ -346,7 +346,7 @@ async def test_node_can_be_drained_resumed_and_stopped(world: NodeInMemory) -> N
 async def test_node_restarts_only_if_something_starts_it_again(world: NodeInMemory) -> None:
     found = await refused(world, lambda v, o: nodes.restart_node(v, "node2", o))
     assert "quorate node stop node2 --wait" in found["node_cannot_restart"]
-    await world.put((keys.fact(2, "software"), Software(can_restart=True)))
+    await world.put((keys.status(2, "software"), Software(can_restart=True)))
     await run(world, lambda v, o: nodes.restart_node(v, "node2", o))
     assert world.view.node_intent(2) == NodeIntent(stopping=True, restarting=True, requested_at_s=world.now_s)
     assert not (await run(world, lambda v, o: nodes.restart_node(v, "node2", o))).changed

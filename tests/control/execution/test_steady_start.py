@@ -13,7 +13,7 @@ from quorate.control.execution.steady_start import RECENT_START_S, STEADY_S, wai
 from quorate.control.groups import group as groups
 from quorate.model import keys
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.workload import GroupFact, Reason, ResourceFact
+from quorate.model.resources.workload import GroupStatus, Reason, ResourceStatus
 
 PROGRAM: dict[str, PropertyValue] = {"command_line": "x", "user": "root"}
 ADDRESS: dict[str, PropertyValue] = {"address": "192.0.2.7", "prefix_length": 24, "network": "a"}
@@ -39,9 +39,9 @@ def now_s() -> float:
 async def comes_online(world: NodeInMemory, at_s: float) -> None:
     """Report that the resource came online at that wall time, as its owner would."""
     group, (site,) = world.group_id("web"), world.view.resources
-    states, intent = {site: ResourceFact(state="online", changed_at_s=at_s)}, world.view.intents[group].revision
-    fact = GroupFact(group=group, incarnation="1.a", number=1, intent=intent, resources=states)
-    await world.put((keys.fact_group(1, group), fact))
+    states, intent = {site: ResourceStatus(state="online", changed_at_s=at_s)}, world.view.intents[group].revision
+    status = GroupStatus(group=group, incarnation="1.a", number=1, intent=intent, resources=states)
+    await world.put((keys.status_group(1, group), status))
 
 
 @pytest.mark.parametrize("restart_seen", [True, False])

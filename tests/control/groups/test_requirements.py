@@ -17,7 +17,7 @@ from quorate.model import keys
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, TakesEffect
 from quorate.model.resources.resource_type import Manifest, RequiredDependency, ResourceClass, Timeouts
-from quorate.model.resources.type_reports import TypesFact
+from quorate.model.resources.type_reports import TypesStatus
 from quorate.node.service.host_connection import open_message
 from quorate.schema.resources import ResourceChange
 
@@ -159,7 +159,7 @@ async def test_group_can_come_online_if_only_another_node_has_a_resource_type(wo
     await make(world, "d", "disk")
     del types.known["disk"]
     assert await online(world) == ["type_not_installed resource.d.type"]
-    await world.put((keys.fact(2, "types"), TypesFact(versions={"disk": "1"})))
+    await world.put((keys.status(2, "types"), TypesStatus(versions={"disk": "1"})))
     assert await online(world) == []
 
 

@@ -20,7 +20,7 @@ from quorate.control.queries.objects import show_group, show_resource
 from quorate.control.queries.status import cluster_status
 from quorate.core.group_run.resource_maintenance import maintained
 from quorate.model import keys
-from quorate.model.resources.workload import GroupFact, ResourceFact, ResourceFlags
+from quorate.model.resources.workload import GroupStatus, ResourceFlags, ResourceStatus
 from quorate.schema.groups import MaintenanceRequest
 
 
@@ -50,19 +50,19 @@ async def report_maintenance(world: NodeInMemory) -> None:
     group = world.group_id("web")
     assignment, intent = world.view.assignments[group].record, world.view.intents[group]
     maintenance_records = maintained(world.view, group, world.wall_time_s())
-    facts = {
-        resource: ResourceFact(state="online", flags=ResourceFlags(maintained=resource in maintenance_records))
+    statuses = {
+        resource: ResourceStatus(state="online", flags=ResourceFlags(maintained=resource in maintenance_records))
         for resource in world.view.resources_of[group]
     }
-    fact = GroupFact(
+    status = GroupStatus(
         group=group,
         incarnation=assignment.incarnation,
         number=assignment.number,
-        resources=facts,
+        resources=statuses,
         intent=intent.revision,
         clear_failures=intent.record.clear_failures,
     )
-    await world.put((keys.fact_group(assignment.owner, group), fact))
+    await world.put((keys.status_group(assignment.owner, group), status))
 
 
 def warned(world: NodeInMemory) -> list[str]:

@@ -30,7 +30,7 @@ from quorate.model.problems import Refused
 from quorate.model.resources.health_check import CheckResult
 from quorate.model.resources.probation import check_id_of, digest_of
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.workload import GroupFact, ResourceFact, ResourceFlags
+from quorate.model.resources.workload import GroupStatus, ResourceFlags, ResourceStatus
 from quorate.model.shown_text import times
 from quorate.node.service.host_connection import flags_of
 from quorate.output.views import page_of
@@ -66,19 +66,19 @@ async def run_group(world: NodeInMemory) -> None:
     await run(world, lambda view, change_context: groups.group_online(view, "web", change_context))
 
 
-async def report(world: NodeInMemory, node: int = 1, **facts: ResourceFact) -> None:
+async def report(world: NodeInMemory, node: int = 1, **statuses: ResourceStatus) -> None:
     group = world.group_id("web")
     ids = {spec.name: spec.id for spec in world.view.resources_of[group].values()}
     known = world.view.intents[group]
-    fact = GroupFact(
+    reported = GroupStatus(
         group=group,
         incarnation=f"{node}.a",
         number=world.view.assignments[group].record.number,
-        resources={ids[name]: fact for name, fact in facts.items()},
+        resources={ids[name]: status for name, status in statuses.items()},
         intent=known.revision,
         clear_failures=known.record.clear_failures,
     )
-    await world.put((keys.fact_group(node, group), fact))
+    await world.put((keys.status_group(node, group), reported))
 
 
 class Owner:
@@ -98,7 +98,7 @@ class Owner:
         view, group, reported = self.world.view, self.run.group, list[str]()
         for _ in range(4):
             self.now += 1.0
-            commands, fact, _ = self.run.step(
+            commands, status, _ = self.run.step(
                 *(self.now, view.assignments[group].record, view.resources_of[group], view.intent(group)),
                 may_start=True,
                 paused=False,
@@ -109,7 +109,7 @@ class Owner:
                 reported.append("online" if starts else "end")
                 resource = command.spec.id if isinstance(command, BringOnline) else command.resource
                 self.hears(said(resource, "online" if starts else "offline"))
-            await self.world.put((keys.fact_group(1, group), fact))
+            await self.world.put((keys.status_group(1, group), status))
         return reported
 
 
@@ -131,17 +131,17 @@ async def test_group_that_should_be_online_and_is_not_is_an_error_with_its_cause
     await make(world, "app")
     await make(world, "extra")
     await run_group(world)
-    online = ResourceFact(state="online")
+    online = ResourceStatus(state="online")
     assert problems_of_groups(world) == ["error: group web should be online, but is offline"]
-    await report(world, app=ResourceFact(state="cannot_here", detail="no link"), extra=online)
+    await report(world, app=ResourceStatus(state="cannot_here", detail="no link"), extra=online)
     assert problems_of_groups(world) == [
         "error: group web should be online, but is partly online: resource app: no link"
     ]
-    await report(world, app=ResourceFact(state="failed", detail="it crashed", retry_at_s=30.0), extra=online)
+    await report(world, app=ResourceStatus(state="failed", detail="it crashed", retry_at_s=30.0), extra=online)
     cause = "resource app: it crashed"
     assert problems_of_groups(world) == [f"error: group web should be online, but has failed on node1: {cause}"]
     await run(world, lambda view, change_context: resources.resource_offline(view, "app", change_context))
-    await report(world, app=ResourceFact(state="offline"), extra=online)
+    await report(world, app=ResourceStatus(state="offline"), extra=online)
     assert problems_of_groups(world) == ["warning: group web should be online, but these resources are not: app"]
 
 
@@ -150,7 +150,7 @@ async def test_status_shows_restarts_and_warns_of_repeated_ones_for_a_while(worl
     await run_group(world)
     now_s = world.wall_time_s()
     for restarts, failed_at_s, warnings in ((1, now_s, 0), (3, now_s, 1), (3, now_s - 3600, 0)):
-        await report(world, app=ResourceFact(state="online", restarts=restarts, failed_at_s=failed_at_s))
+        await report(world, app=ResourceStatus(state="online", restarts=restarts, failed_at_s=failed_at_s))
         assert len(problems_of_groups(world)) == warnings
         assert f"app restarted {times(restarts)}" in str(page_of(cluster_status(world)))
 
@@ -161,12 +161,12 @@ async def test_failing_check_is_a_warning_if_it_is_new_and_an_outage_if_it_is_pr
     check_id = check_id_of(world.view.resources[made.id].record)
     flags = ResourceFlags(check=CheckResult(check_id=check_id, state="failing", problem="HTTP status 404"))
     started = wait.group_online(world.group_id("web"))
-    await report(world, app=ResourceFact(state="online", flags=flags))
+    await report(world, app=ResourceStatus(state="online", flags=flags))
     (warning,) = await try_new_checks(world, made.id, 0.0, until_passed=True)
     assert "has never passed: HTTP status 404" in warning.what
     assert problems_of_groups(world) == [f"warning: {warning.what}"]
     assert await wait_until_steady(world, made.id, started, 0.0) == "done"
-    await report(world, app=ResourceFact(state="online", flags=flags, check_is_proven=True))
+    await report(world, app=ResourceStatus(state="online", flags=flags, check_is_proven=True))
     cause = "the health check of resource app has not passed since the start: HTTP status 404"
     assert problems_of_groups(world) == [f"error: group web should be online, but is starting: {cause}"]
     assert await wait_until_steady(world, made.id, started, 0.0) == "pending"
@@ -189,7 +189,7 @@ async def test_wait_that_fails_names_the_cause_without_its_consequences(world: N
     await make(world, "disk")
     made = await make(world, "app", depends_on="[disk]")
     await run_group(world)
-    await report(world, disk=ResourceFact(state="cannot_here", detail="no disk"), app=ResourceFact(state="offline"))
+    await report(world, disk=ResourceStatus(state="cannot_here", detail="no disk"), app=ResourceStatus(state="offline"))
     (problem,) = failure_reasons(world, made, 0.0)
     assert "no disk" in problem.what
 
@@ -223,11 +223,11 @@ async def test_group_stays_online_if_a_resource_that_is_not_critical_fails(world
     await make(world, "app")
     report_made = await make(world, "report", {"critical": False})
     await run_group(world)
-    await report(world, app=ResourceFact(state="online"), report=ResourceFact(state="failed", restarts=1))
+    await report(world, app=ResourceStatus(state="online"), report=ResourceStatus(state="failed", restarts=1))
     assert show_group(world, "web").state == "online"
     assert wait.group_online(world.group_id("web"))(world.view) == "pending"
-    failed = ResourceFact(state="failed", detail="no paper", exhausted=True)
-    await report(world, app=ResourceFact(state="online"), report=failed)
+    failed = ResourceStatus(state="failed", detail="no paper", exhausted=True)
+    await report(world, app=ResourceStatus(state="online"), report=failed)
     assert wait.group_online(world.group_id("web"))(world.view) == "done"
     assert show_group(world, "web").flags == ("on_probation", "failed_not_critical")
     reported = {problem.code: problem.what for problem in cluster_status(world).problems}
@@ -246,7 +246,7 @@ async def test_resource_is_offline_if_it_cannot_run_on_its_node_and_failed_if_on
 ) -> None:
     await make(world, "app")
     await run_group(world)
-    await report(world, app=ResourceFact(state=state, detail="no link", exhausted=True))  # type: ignore[arg-type]
+    await report(world, app=ResourceStatus(state=state, detail="no link", exhausted=True))  # type: ignore[arg-type]
     found = show_resource(world, "app")
     assert (found.state, found.reported, found.detail) == (shown, state, "no link")
     assert show_group(world, "web").state == shown
@@ -257,15 +257,15 @@ async def test_failures_are_counted_for_this_node_and_others_until_they_are_clea
     await make(world, "app")
     await make(world, "log")
     await run_group(world)
-    online = ResourceFact(state="online", failures=2, last_failure="it crashed", failed_at_s=1_800_000_000.0)
-    await report(world, app=online, log=ResourceFact(state="online", failures=1))
+    online = ResourceStatus(state="online", failures=2, last_failure="it crashed", failed_at_s=1_800_000_000.0)
+    await report(world, app=online, log=ResourceStatus(state="online", failures=1))
     await world.assign("web", 2, number=2)
-    await report(world, 2, app=ResourceFact(state="online", failures=4))
+    await report(world, 2, app=ResourceStatus(state="online", failures=4))
     found = show_resource(world, "app")
     assert (found.failures.this_node, found.failures.other_nodes) == (4, 2)
     whole = show_group(world, "web").failures
     assert (whole.this_node, whole.other_nodes) == (4, 3)
-    await report(world, 2, app=ResourceFact(state="failed", failures=5, last_failure="out of memory"))
+    await report(world, 2, app=ResourceStatus(state="failed", failures=5, last_failure="out of memory"))
     assert show_resource(world, "app").last_failure == "out of memory"
     await run_group(world)
     assert show_resource(world, "app").failures.other_nodes == 0
@@ -286,25 +286,25 @@ async def test_requested_failure_is_counted_and_handled_like_a_real_one(world: N
             owner.hears(said(made.id, "failed", "it crashed"))
         await owner.decides()
         shown = show_resource(world, "app")
-        fact = world.view.facts[1, world.group_id("web")].record
-        found.append((shown.state, shown.failures.this_node, fact.gives_up is not None))
+        status = world.view.facts[1, world.group_id("web")].record
+        found.append((shown.state, shown.failures.this_node, status.gives_up is not None))
     assert found == [("online", 1, False), ("failed", 2, True)]
 
 
 async def test_resource_can_be_failed_on_request_only_while_it_is_online(world: NodeInMemory) -> None:
     made = await make(world, "app")
     await run_group(world)
-    await report(world, app=ResourceFact(state="failed"))
+    await report(world, app=ResourceStatus(state="failed"))
     with pytest.raises(Refused) as caught:
         await fail(world, "app")
     assert [problem.code for problem in caught.value.problems] == ["resource_not_online"]
-    await report(world, app=ResourceFact(state="online"))
+    await report(world, app=ResourceStatus(state="online"))
     done = await fail(world, "app")
     condition = wait.resource_failed(made.id, done.operation)
     assert condition(world.view) == "pending"
-    await report(world, app=ResourceFact(state="failed", fail_request=done.operation))
+    await report(world, app=ResourceStatus(state="failed", fail_request=done.operation))
     assert condition(world.view) == "done"
-    await report(world, app=ResourceFact(state="online"))
+    await report(world, app=ResourceStatus(state="online"))
     later = await fail(world, "app")
     await world.assign("web", 2, number=2)
     assert wait.resource_failed(made.id, later.operation)(world.view) == "failed", "the group has changed hands"
@@ -317,7 +317,7 @@ async def fail(world: NodeInMemory, name: str) -> ChangeResult:
     )
 
 
-LOCKED = ResourceFact(state="online", flags=ResourceFlags(locked="a snapshot is made"))
+LOCKED = ResourceStatus(state="online", flags=ResourceFlags(locked="a snapshot is made"))
 
 
 @pytest.mark.conformance("SP-01", "SP-02", "SP-03")
@@ -325,7 +325,7 @@ async def test_locked_resource_prevents_move_and_offline_unless_the_lock_is_igno
     await make(world, "disk")
     await make(world, "db", depends_on="[disk]")
     await run_group(world)
-    await report(world, disk=ResourceFact(state="online"), db=LOCKED)
+    await report(world, disk=ResourceStatus(state="online"), db=LOCKED)
     assert show_resource(world, "db").flags == {"locked": "a snapshot is made", "on_probation": NEVER_ONLINE}
     assert "locked" in show_group(world, "web").flags
 
@@ -408,7 +408,7 @@ async def test_failed_dns_update_is_shown_but_can_never_restart_a_network_name(w
 async def test_probation_ends_after_a_start_on_any_node_and_returns_with_a_new_command(world: NodeInMemory) -> None:
     made = await make(world, "app")
     await run_group(world)
-    exhausted = ResourceFact(state="failed", detail="no such file", exhausted=True)
+    exhausted = ResourceStatus(state="failed", detail="no such file", exhausted=True)
     await report(world, app=exhausted)
     assert show_group(world, "web").flags == ("failed_for_good", "on_probation")
     assert "resource_on_probation" in {problem.code for problem in cluster_status(world).problems}
@@ -417,7 +417,7 @@ async def test_probation_ends_after_a_start_on_any_node_and_returns_with_a_new_c
     assert wait.group_online(world.group_id("web"))(world.view) == "failed", "nobody takes it, and it is not tried"
     digest = digest_of(world.view.resources[made.id].record)
     await world.assign("web", 2, number=2)
-    await report(world, 2, app=ResourceFact(state="online", proven_digests=(digest,)))
+    await report(world, 2, app=ResourceStatus(state="online", proven_digests=(digest,)))
     await world.assign("web", 1, number=3)
     assert "on_probation" not in show_resource(world, "app").flags
     await change(world, "app", common={"restart_threshold": 5})
@@ -455,7 +455,7 @@ async def test_program_that_already_runs_is_reported_and_only_some_types_can_ado
     with pytest.raises(Refused):
         await change(world, "app", common={"already_running_action": "adopt"})
     await run_group(world)
-    found = ResourceFact(state="cannot_anywhere", exhausted=True, flags=ResourceFlags(found="process 7 (sleep)"))
+    found = ResourceStatus(state="cannot_anywhere", exhausted=True, flags=ResourceFlags(found="process 7 (sleep)"))
     await report(world, app=found)
     assert show_resource(world, "app").flags["was_running"] == "process 7 (sleep)"
     remedy = "stop the program that already runs there, then start the group: quorate group start web"
@@ -486,7 +486,7 @@ async def test_check_whose_user_is_missing_gets_advice_about_the_user(world: Nod
     await run_group(world)
     check_id = check_id_of(world.view.resources[made.id].record)
     result = CheckResult(check_id=check_id, state="failed", problem="user nobdy: this node has no such user")
-    fact = ResourceFact(state="online")
-    await report(world, app=replace(fact, flags=replace(fact.flags, check=result)))
+    status = ResourceStatus(state="online")
+    await report(world, app=replace(status, flags=replace(status.flags, check=result)))
     (remedy,) = (one.remedy for one in cluster_status(world).problems if one.code == "health_check_never_passed")
     assert remedy.endswith("quorate resource set app --health-check-user USER")

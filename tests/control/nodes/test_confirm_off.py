@@ -20,7 +20,7 @@ from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.membership import Attestation, MemberRecord, SuspicionRecord
 from quorate.model.records import Put
-from quorate.model.topology import PathsFact
+from quorate.model.topology import PathsStatus
 from quorate.schema.nodes import ConfirmOffRequest
 
 SUSPICION = SuspicionRecord(id="1.a.1", author=1, epoch=1)
@@ -55,15 +55,15 @@ async def test_confirm_off_is_refused_with_all_reasons_if_the_node_is_not_suspec
 async def test_confirm_off_is_refused_while_another_node_hears_the_suspected_node(world: NodeInMemory) -> None:
     await suspect(world)
     assert await refused(world, off(heard=frozenset({3}))) == {"node_is_heard"}
-    await world.put((keys.fact(2, "paths"), PathsFact(node=2, incarnation="2.a", heard={"n1": (1, 3)})))
+    await world.put((keys.status(2, "paths"), PathsStatus(node=2, incarnation="2.a", heard={"n1": (1, 3)})))
     assert await refused(world, off(heard=frozenset({2}))) == {"node_is_heard"}
-    await world.put((keys.fact(2, "paths"), PathsFact(node=2, incarnation="2.a", heard={"n1": (1,)})))
+    await world.put((keys.status(2, "paths"), PathsStatus(node=2, incarnation="2.a", heard={"n1": (1,)})))
     assert (await run(world, off(heard=frozenset({2})))).changed
 
 
 async def test_confirm_off_does_not_believe_a_node_that_was_lost_at_the_same_time(world: NodeInMemory) -> None:
     await suspect(world)
-    await world.put((keys.fact(2, "paths"), PathsFact(node=2, incarnation="2.a", heard={"n1": (1, 3)})))
+    await world.put((keys.status(2, "paths"), PathsStatus(node=2, incarnation="2.a", heard={"n1": (1, 3)})))
     assert (await run(world, off())).changed
 
 

@@ -15,7 +15,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.enrolment import EnrolmentRequest
 from quorate.model.etcd_versions import EtcdReport
-from quorate.model.quorum.store_member import MemberFact
+from quorate.model.quorum.store_member import MemberStatus
 from quorate.model.versions import OWN_SOFTWARE
 from quorate.schema.nodes import RebuildRequest
 
@@ -23,7 +23,9 @@ OLD = EtcdReport(installed="3.5.16", running="3.5.16", data="3.5")
 
 
 async def report(world: NodeInMemory, node: int, etcd: EtcdReport, upgrade: str = "") -> None:
-    await world.put((keys.fact(node, "software"), replace(OWN_SOFTWARE, can_restart=True, etcd=etcd, upgrade=upgrade)))
+    await world.put(
+        (keys.status(node, "software"), replace(OWN_SOFTWARE, can_restart=True, etcd=etcd, upgrade=upgrade))
+    )
 
 
 def remedies(world: NodeInMemory) -> dict[str, str]:
@@ -53,7 +55,7 @@ async def test_status_names_an_unsafe_version_before_a_restart_and_no_command_st
 async def test_machine_that_was_set_back_is_told_its_version_and_not_to_check_its_disk(world: NodeInMemory) -> None:
     await report(world, 1, OLD)
     await report(world, 3, EtcdReport(installed="3.4.23", running="3.4.23", data="3.4"))
-    await world.put((keys.fact(3, "store"), MemberFact(node=3, incarnation="3.a", fails=True, detail="downgrade")))
+    await world.put((keys.status(3, "store"), MemberStatus(node=3, incarnation="3.a", fails=True, detail="downgrade")))
     found = remedies(world)
     assert found["etcd_step_refused"].endswith("→ install etcd 3.5.26 or a later 3.5 on node3")
     assert "store_member_fails" not in found

@@ -18,9 +18,9 @@ from quorate.model.enrolment import EnrolmentRequest
 from quorate.model.etcd_versions import EtcdReport
 from quorate.model.membership import MemberRecord
 from quorate.model.problems import Refused
-from quorate.model.quorum.configuration import QuorumFact, QuorumSpec
+from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
 from quorate.model.quorum.witness_host import WitnessRequest
-from quorate.model.shared_keys import KeyChange, KeyFact
+from quorate.model.shared_keys import KeyChange, KeyStatus
 from quorate.model.versions import RELEASE, Software
 from quorate.schema.quorum import QuorumRequest
 from quorate.schema.tokens import TokenRequest
@@ -75,7 +75,7 @@ async def test_joining_witness_host_gets_the_list_of_nodes_and_can_ask_again(wor
 
 async def keys_for(world: NodeInMemory, key_hash: str) -> str:
     """Return the name of the witness that gets the present keys."""
-    reached = KeyFact(number=1, step="done")
+    reached = KeyStatus(number=1, step="done")
     change_context = new_change_context(world, "a witness", "")
     return (await execute(world, lambda v, o: witnesses.record_keys(v, key_hash, reached, o), change_context)).name
 
@@ -113,7 +113,7 @@ async def test_witness_join_is_refused_with_all_errors_at_once(world: NodeInMemo
 
 
 async def test_witness_with_an_etcd_that_cannot_read_the_data_is_refused(world: NodeInMemory) -> None:
-    await world.put((keys.fact(1, "software"), Software(etcd=EtcdReport(data="3.5"))))
+    await world.put((keys.status(1, "software"), Software(etcd=EtcdReport(data="3.5"))))
     assert await refusal(world, asked(await token(world), etcd="3.4.23")) == ["etcd_step_refused"]
 
 
@@ -155,9 +155,11 @@ async def test_quorum_settings_with_an_impossible_witness_are_refused(
 async def test_witness_counts_as_up_while_at_least_one_active_node_reaches_it(world: NodeInMemory) -> None:
     spec = QuorumSpec(model="node_and_disk_majority", kind="witness", path=WHERE, votes=1, member="a1")
     incarnations = {node: known.record.incarnation for node, known in world.view.authority.up().items()}
-    unreached = QuorumFact(incarnation=incarnations[1], reached=False, code="witness_unreachable", problem="no answer")
-    hears = QuorumFact(incarnation=incarnations[2], reached=True, runs=True)
-    await world.put((keys.SPEC_QUORUM, spec), (keys.fact(1, "quorum"), unreached), (keys.fact(2, "quorum"), hears))
+    unreached = QuorumStatus(
+        incarnation=incarnations[1], reached=False, code="witness_unreachable", problem="no answer"
+    )
+    hears = QuorumStatus(incarnation=incarnations[2], reached=True, runs=True)
+    await world.put((keys.SPEC_QUORUM, spec), (keys.status(1, "quorum"), unreached), (keys.status(2, "quorum"), hears))
     shown = show_quorum(world)
     assert (shown.type, shown.holder) == (2, "")
     assert next(voter for voter in shown.voters if voter.kind == "witness").up

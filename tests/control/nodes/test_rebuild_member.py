@@ -16,15 +16,15 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
 from quorate.model.problems import Refused
-from quorate.model.quorum.configuration import QuorumFact, QuorumSpec
-from quorate.model.quorum.store_member import FullDisk, MemberFact
-from quorate.model.topology import PathsFact
+from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
+from quorate.model.quorum.store_member import FullDisk, MemberStatus
+from quorate.model.topology import PathsStatus
 from quorate.schema.nodes import RebuildRequest
 
 
 async def report_member(world: NodeInMemory, node: int, **fields: object) -> None:
-    fact = MemberFact(node=node, incarnation=f"{node}.a", **fields)  # type: ignore[arg-type]
-    await world.put((keys.fact(node, "store"), fact))
+    status = MemberStatus(node=node, incarnation=f"{node}.a", **fields)  # type: ignore[arg-type]
+    await world.put((keys.status(node, "store"), status))
 
 
 async def ask(world: NodeInMemory, name: str = "node3", *, force: bool = False) -> None:
@@ -77,9 +77,9 @@ async def test_status_names_the_program_that_uses_the_port_of_a_database_member(
 async def test_member_is_not_rebuilt_while_two_machines_claim_to_be_its_node(world: NodeInMemory) -> None:
     """The copy could get the new member, and the original would have none."""
     await report_member(world, 3, fails=True)
-    await world.put((keys.fact(1, "paths"), PathsFact(node=1, incarnation="1.a", duplicate_nodes=(3,))))
+    await world.put((keys.status(1, "paths"), PathsStatus(node=1, incarnation="1.a", duplicate_nodes=(3,))))
     assert await refused(world) == await refused(world, force=True) == {"node_claimed_twice"}
-    await world.put((keys.fact(1, "paths"), PathsFact(node=1, incarnation="1.a")))
+    await world.put((keys.status(1, "paths"), PathsStatus(node=1, incarnation="1.a")))
     await ask(world)
 
 
@@ -136,10 +136,10 @@ async def test_rebuild_in_a_cluster_of_two_nodes_needs_both_members_or_the_witne
     async with faces_world(tmp_path, nodes=2) as two:
         assert not _problems(two.view, two.view.nodes[2].record, force=True), "both members can remove one of them"
         light = QuorumSpec(model="light_witness", kind="share", path="/mnt/w")
-        reported = QuorumFact(incarnation="1.a", reached=True, record_opened=True)
-        await two.put((keys.SPEC_QUORUM, light), (keys.fact(1, "quorum"), replace(reported, seen_holder=2)))
+        reported = QuorumStatus(incarnation="1.a", reached=True, record_opened=True)
+        await two.put((keys.SPEC_QUORUM, light), (keys.status(1, "quorum"), replace(reported, seen_holder=2)))
         assert await refused(two, "node2", force=True) == {"others_too_few"}, "the record names node2"
-        await two.put((keys.fact(1, "quorum"), reported))
+        await two.put((keys.status(1, "quorum"), reported))
         assert await refused(two, "node2") == {"member_serves"}
         await ask(two, "node2", force=True)
         assert two.view.node_intent(2).rebuild

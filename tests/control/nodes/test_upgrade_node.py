@@ -27,7 +27,7 @@ async def ask(world: NodeInMemory, name: str) -> None:
 
 async def report(world: NodeInMemory, node: int, problem: str = "") -> None:
     done = Software(upgrade=open_upgrade(world.view, node), upgrade_problem=problem)
-    await world.put((keys.fact(node, "software"), done))
+    await world.put((keys.status(node, "software"), done))
 
 
 async def test_nodes_are_upgraded_one_after_the_other_in_the_order_of_the_requests(world: NodeInMemory) -> None:

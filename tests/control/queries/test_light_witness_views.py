@@ -20,7 +20,7 @@ from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
 from quorate.model.nodes import NodeIntent
 from quorate.model.problems import Refused
-from quorate.model.quorum.configuration import QuorumFact, QuorumSpec
+from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
 from quorate.model.quorum.light_witness import BOTH, CLOSED
 from quorate.schema.quorum import QuorumRequest
 
@@ -40,9 +40,11 @@ async def three(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
         yield world
 
 
-def fact(node: int, seen_holder: int = BOTH, *, record_opened: bool = True, **fields: object) -> tuple[str, QuorumFact]:
-    told = QuorumFact(incarnation=f"{node}.a", seen_holder=seen_holder, record_opened=record_opened, **fields)  # type: ignore[arg-type]
-    return keys.fact(node, "quorum"), told
+def status(
+    node: int, seen_holder: int = BOTH, *, record_opened: bool = True, **fields: object
+) -> tuple[str, QuorumStatus]:
+    told = QuorumStatus(incarnation=f"{node}.a", seen_holder=seen_holder, record_opened=record_opened, **fields)  # type: ignore[arg-type]
+    return keys.status(node, "quorum"), told
 
 
 async def down(world: NodeInMemory, node: int) -> None:
@@ -66,7 +68,7 @@ async def refused(world: NodeInMemory, request: QuorumRequest) -> set[str]:
 
 
 async def test_either_of_two_nodes_may_fail_while_the_light_witness_permits_both(two: NodeInMemory) -> None:
-    await two.put((keys.SPEC_QUORUM, SPEC), fact(1), fact(2))
+    await two.put((keys.SPEC_QUORUM, SPEC), status(1), status(2))
     shown = show_quorum(two)
     assert (shown.further_losses, shown.type, shown.settled) == (1, 2, True)
     assert {voter.name: voter.quorum_if_lost for voter in shown.voters} == {"node1": "kept", "node2": "kept"}
@@ -90,7 +92,7 @@ async def test_either_of_two_nodes_may_fail_while_the_light_witness_permits_both
 async def test_status_explains_why_the_light_witness_cannot_help(
     two: NodeInMemory, told: dict[str, object], says: str
 ) -> None:
-    await two.put((keys.SPEC_QUORUM, SPEC), fact(1, **told), fact(2, **told))  # type: ignore[arg-type]
+    await two.put((keys.SPEC_QUORUM, SPEC), status(1, **told), status(2, **told))  # type: ignore[arg-type]
     problems = {p.code: p.what for p in cluster_status(two).problems}
     assert says in problems["light_witness_trouble"]
     assert says in " ".join(show_quorum(two).sentences)
@@ -99,7 +101,7 @@ async def test_status_explains_why_the_light_witness_cannot_help(
 
 
 async def test_quorum_view_names_a_node_that_has_not_asked_the_light_witness(two: NodeInMemory) -> None:
-    await two.put((keys.SPEC_QUORUM, SPEC), fact(1))
+    await two.put((keys.SPEC_QUORUM, SPEC), status(1))
     assert "has not contacted the light witness" in " ".join(show_quorum(two).sentences)
 
 
@@ -113,7 +115,7 @@ async def test_light_witness_is_refused_unless_the_cluster_has_two_nodes_that_ar
 
 async def test_cluster_is_advised_to_remove_its_light_witness_if_a_third_node_can_vote(three: NodeInMemory) -> None:
     third = replace(three.view.nodes[3].record, votes=0)
-    await three.put((keys.SPEC_QUORUM, SPEC), (f"{keys.SPEC_NODE}3", third), fact(1), fact(2), fact(3))
+    await three.put((keys.SPEC_QUORUM, SPEC), (f"{keys.SPEC_NODE}3", third), status(1), status(2), status(3))
     shown = show_quorum(three)
     assert (shown.further_losses, shown.settled) == (1, True)
     assert "quorate quorum set node_majority" in shown.sentences[-1]
@@ -135,16 +137,16 @@ async def test_storage_that_is_unfit_for_a_light_witness_is_refused(two: NodeInM
 
 
 async def test_removal_of_a_light_witness_takes_until_both_nodes_have_released_it(two: NodeInMemory) -> None:
-    await two.put((keys.SPEC_QUORUM, replace(SPEC, model="node_majority")), fact(1), fact(2))
+    await two.put((keys.SPEC_QUORUM, replace(SPEC, model="node_majority")), status(1), status(2))
     assert not votes_settled(two.view)
     assert "is being closed" in " ".join(show_quorum(two).sentences)
     assert not all_stopped_using_witness(two.view)
-    await two.put(fact(1, stopped_using_witness=True), fact(2, stopped_using_witness=True))
+    await two.put(status(1, stopped_using_witness=True), status(2, stopped_using_witness=True))
     assert all_stopped_using_witness(two.view)
 
 
 async def test_light_witness_names_the_remaining_node_if_the_other_one_is_stopping(two: NodeInMemory) -> None:
-    await two.put((keys.SPEC_QUORUM, SPEC), fact(1), fact(2))
+    await two.put((keys.SPEC_QUORUM, SPEC), status(1), status(2))
     assert (wanted_holder(two.view, 1, 2), wanted_holder(two.view, 2, 1), wanted_holder(two.view, 1, 0)) == (0, 0, 1)
     await two.put((f"{keys.INTENT_NODE}2", NodeIntent(stopping=True)))
     assert (wanted_holder(two.view, 1, 2), wanted_holder(two.view, 2, 1)) == (1, 1)

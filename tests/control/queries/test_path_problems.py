@@ -10,7 +10,7 @@ from quorate.core.network.blocked_heartbeats import BlockedPairTimers
 from quorate.model import keys
 from quorate.model.membership import JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.nodes import NodeSpec
-from quorate.model.topology import AdapterFact, AdaptersFact, NetworkSpec, PathsFact
+from quorate.model.topology import AdaptersStatus, AdapterStatus, NetworkSpec, PathsStatus
 
 
 def cluster(
@@ -31,7 +31,7 @@ def cluster(
 
     for node in range(1, len(rows) + 1):
         made.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", addresses={"a": f"10.77.1.{node}"}))
-        fact = PathsFact(
+        status = PathsStatus(
             node=node,
             incarnation=f"{node}.a",
             heard={"net": row(heard, node)},
@@ -39,7 +39,7 @@ def cluster(
             loses_large_packets={"net": row(large, node)},
             duplicate_nodes=claimed,
         )
-        made.put(keys.fact(node, "paths"), fact)
+        made.put(keys.status(node, "paths"), status)
         made.member(node, up=node != joins)
     if joins:
         made.put(keys.join(joins), JoinRequest(node=joins, incarnation=f"{joins}.b", boot_id="b"))
@@ -60,7 +60,7 @@ def test_node_that_was_just_stopped_does_not_count_as_running() -> None:
     made = cluster("23 13 12")
     made.put(keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="released"))
     assert steps_to_bring_node_up(made.view, 3, 0.0) == ("start node n3 on its machine: systemctl start quorate",)
-    made.put(keys.fact(1, "paths"), PathsFact(node=1, incarnation="1.a", heard={"net": (2, 3)}))
+    made.put(keys.status(1, "paths"), PathsStatus(node=1, incarnation="1.a", heard={"net": (2, 3)}))
     assert "has not asked to be admitted" in steps_to_bring_node_up(made.view, 3, 0.0)[0], "it was started again"
 
 
@@ -68,7 +68,7 @@ def test_lost_node_of_a_large_cluster_does_not_count_as_running_while_the_report
     made = cluster(" ".join(["12345678"] * 8))
     made.member(8, up=False)
     assert steps_to_bring_node_up(made.view, 8, 0.0) == ("start node n8 on its machine: systemctl start quorate",)
-    made.put(keys.fact(1, "paths"), PathsFact(node=1, incarnation="1.a", heard={"net": (2, 8)}))
+    made.put(keys.status(1, "paths"), PathsStatus(node=1, incarnation="1.a", heard={"net": (2, 8)}))
     assert "has not asked to be admitted" in steps_to_bring_node_up(made.view, 8, 0.0)[0]
 
 
@@ -122,7 +122,7 @@ def test_silence_between_nodes_is_reported_only_if_it_lasts() -> None:
     made.view.blocked_pairs = silence.look(made.view, 13.0, timeout_s=3.0)
     assert joining_problem(made.view, 3) is not None
     made.member(3, incarnation_id="b")
-    made.put(keys.fact(3, "paths"), PathsFact(node=3, incarnation="3.b", heard={"net": (1, 2)}))
+    made.put(keys.status(3, "paths"), PathsStatus(node=3, incarnation="3.b", heard={"net": (1, 2)}))
     made.view.blocked_pairs = silence.look(made.view, 14.0, timeout_s=3.0)
     assert problem_texts(made) == [], "its present life has just begun"
 
@@ -169,8 +169,8 @@ def test_no_blocked_port_is_reported_for_a_failed_node_that_still_counts_as_up()
 
 def test_status_names_rp_filter_if_a_node_has_several_cluster_networks() -> None:
     made = cluster("2 1")
-    card = AdapterFact(name="eth0", addresses=("10.77.1.2/24",), strict_source_check=True)
-    made.put(keys.fact(2, "adapters"), AdaptersFact(node=2, incarnation="2.a", adapters=(card,)))
+    card = AdapterStatus(name="eth0", addresses=("10.77.1.2/24",), strict_source_check=True)
+    made.put(keys.status(2, "adapters"), AdaptersStatus(node=2, incarnation="2.a", adapters=(card,)))
     assert problem_texts(made) == []
     made.put(keys.SPEC_NETWORK + "second", NetworkSpec(id="second", name="b", prefixes=("10.77.2.0/24",)))
     made.put(f"{keys.SPEC_NODE}2", NodeSpec(node=2, name="n2", addresses={"a": "10.77.1.2", "b": "10.77.2.2"}))

@@ -25,7 +25,7 @@ from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
 from quorate.model.nodes import NodeIntent, NodeSpec
 from quorate.model.problems import Problem, Refused, error
-from quorate.model.quorum.configuration import ForcedQuorum, QuorumFact, QuorumSpec
+from quorate.model.quorum.configuration import ForcedQuorum, QuorumSpec, QuorumStatus
 from quorate.schema.quorum import QuorumRequest, QuorumView
 
 PATH = "/srv/quorum"
@@ -41,16 +41,16 @@ async def two(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
 async def with_disk(world: NodeInMemory, holder: int = 1, **fields: object) -> None:
     """Add a quorum resource that votes. Every node sees which node controls its storage."""
     spec = QuorumSpec(model="node_and_disk_majority", kind="directory", path=PATH, votes=1, member="a1", **fields)  # type: ignore[arg-type]
-    facts = [
+    statuses = [
         (
-            keys.fact(node, "quorum"),
-            QuorumFact(
+            keys.status(node, "quorum"),
+            QuorumStatus(
                 incarnation=f"{node}.a", controls_storage=node == holder, runs=node == holder, seen_holder=holder
             ),
         )
         for node in world.view.nodes
     ]
-    await world.put((keys.SPEC_QUORUM, spec), *facts)
+    await world.put((keys.SPEC_QUORUM, spec), *statuses)
 
 
 async def down(world: NodeInMemory, node: int) -> None:
@@ -146,7 +146,7 @@ async def test_would_hold_reports_if_the_quorum_survives_a_loss_and_changes_noth
 
 async def test_quorum_is_lost_with_the_only_node_that_reaches_the_quorum_storage(two: NodeInMemory) -> None:
     await with_disk(two)
-    await two.put((keys.fact(2, "quorum"), QuorumFact(incarnation="2.a", reached=False)))
+    await two.put((keys.status(2, "quorum"), QuorumStatus(incarnation="2.a", reached=False)))
     assert would_hold(two, ("node1",)).answer == 1
     assert would_hold(two, ("node2",)).answer == 0
 
@@ -196,11 +196,11 @@ async def test_status_reports_a_delayed_change_of_votes_in_every_quorum_model(tw
 
 async def test_quorum_view_reports_a_quorum_storage_that_the_nodes_do_not_share(two: NodeInMemory) -> None:
     await change(two, QuorumRequest(model="node_and_disk_majority", directory=PATH))
-    facts = [
-        (keys.fact(node, "quorum"), QuorumFact(incarnation=f"{node}.a", controls_storage=True, seen_holder=node))
+    statuses = [
+        (keys.status(node, "quorum"), QuorumStatus(incarnation=f"{node}.a", controls_storage=True, seen_holder=node))
         for node in (1, 2)
     ]
-    await two.put(*facts)
+    await two.put(*statuses)
     assert "the quorum storage is not shared" in show_quorum(two).waiting
 
 
@@ -290,7 +290,7 @@ async def test_node_stop_warns_of_a_lost_majority_if_the_quorum_resource_does_no
     await with_disk(two)
     assert await warned() == []
     await two.put(
-        (keys.fact(1, "quorum"), QuorumFact(incarnation="1.a", controls_storage=True, runs=False, seen_holder=1))
+        (keys.status(1, "quorum"), QuorumStatus(incarnation="1.a", controls_storage=True, runs=False, seen_holder=1))
     )
     await two.put((keys.INTENT_NODE + "2", NodeIntent()))
     assert await warned() == ["stop_ends_all_groups"]

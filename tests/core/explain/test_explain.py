@@ -31,7 +31,7 @@ def web(*, online: bool = True, **spec: object) -> Cluster:
 def test_running_group_explains_its_node_and_proposes_no_step() -> None:
     cluster = web(preferred_owners=(1,))
     cluster.carry_out()
-    cluster.fact()
+    cluster.status()
     found = explained(cluster)
     assert found.running
     assert found.arrival == "because n1 was preferred owner number 1 when the group was created"
@@ -75,7 +75,7 @@ def test_group_that_no_node_can_own_explains_the_reason_for_each_node() -> None:
 def test_group_explains_the_loss_of_its_owner_before_and_after_the_failover() -> None:
     cluster = web()
     cluster.carry_out()
-    cluster.fact()
+    cluster.status()
     cluster.member(1, up=False)
     assert "its node n1 is down" in explained(cluster).why_not_running
     cluster.carry_out()
@@ -85,7 +85,7 @@ def test_group_explains_the_loss_of_its_owner_before_and_after_the_failover() ->
 def test_failed_group_explains_the_error_and_that_the_failover_limit_is_reached() -> None:
     cluster = web(failover_threshold=1)
     cluster.assigned(1, failovers=(990.0,))
-    cluster.fact(states="failed", gives_up=Reason(code="resource_failed_for_good", subject="addr", detail="exit 1"))
+    cluster.status(states="failed", gives_up=Reason(code="resource_failed_for_good", subject="addr", detail="exit 1"))
     assert cluster.decide() is None, "the coordinator leaves it"
     found = explained(cluster)
     assert found.why_not_running == (
@@ -101,14 +101,14 @@ def test_failed_group_explains_that_no_other_node_can_take_it() -> None:
     cluster.member(2, up=False)
     cluster.member(3, up=False)
     cluster.assigned(1)
-    cluster.fact(states="failed", gives_up=Reason(code="cannot_come_online_here", subject="addr"))
+    cluster.status(states="failed", gives_up=Reason(code="cannot_come_online_here", subject="addr"))
     assert "no other node can take the group" in explained(cluster).why_not_running
 
 
 def test_offline_group_explains_that_its_owner_is_paused() -> None:
     cluster = web()
     cluster.assigned(1)
-    cluster.fact(states="offline")
+    cluster.status(states="offline")
     cluster.node(1, paused=True)
     found = explained(cluster)
     assert "n1 is paused, so no resource starts there" in found.why_not_running
@@ -119,7 +119,7 @@ def test_group_explains_that_one_resource_is_offline_by_request() -> None:
     cluster = web()
     cluster.assigned(1)
     cluster.intent(persistent_state=True, own_states={"site": False})
-    cluster.fact()
+    cluster.status()
     found = explained(cluster)
     assert found.why_not_running == ("resource site is stopped on request",)
     assert found.what_would_help == ("quorate resource start site",)
@@ -128,7 +128,7 @@ def test_group_explains_that_one_resource_is_offline_by_request() -> None:
 def test_group_explains_that_it_stops_in_order_to_move_to_another_node() -> None:
     cluster = web()
     cluster.assigned(1)
-    cluster.fact()
+    cluster.status()
     cluster.node(1, drain="d")
     cluster.carry_out()
     found = explained(cluster)
@@ -141,11 +141,11 @@ def test_group_that_was_brought_online_elsewhere_returns_to_its_preferred_owner(
     cluster = web(preferred_owners=(1,))
     cluster.resource("disk", possible_owners=(2,))
     cluster.assigned(1)
-    cluster.fact(states="offline")
+    cluster.status(states="offline")
     cluster.intent(persistent_state=True, move=Move(id="m", author="root", starts=True))
     assert not cluster.carry_out().no_failback_to
-    cluster.fact(states="offline", stopped=True)
+    cluster.status(states="offline", stopped=True)
     cluster.carry_out()
-    cluster.fact()
+    cluster.status()
     assert explained(cluster).running
     assert [why for why in explained(cluster).why_here if "does not go back" in why] == []

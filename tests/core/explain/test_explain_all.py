@@ -11,7 +11,7 @@ from quorate.core.explain.resource import ResourceExplanation, explain_resource
 from quorate.model import keys
 from quorate.model.maintenance import Maintenance
 from quorate.model.nodes import ClusterSpec
-from quorate.model.resources.workload import Reason, ResourceFact
+from quorate.model.resources.workload import Reason, ResourceStatus
 
 NOW = DecisionTime(1000.0)
 
@@ -28,7 +28,7 @@ def web() -> Cluster:
 def running() -> Cluster:
     cluster = web()
     cluster.assigned(1, cause="created", reasons=(Reason(code="fewest_groups", node=1, detail="0"),))
-    cluster.fact()
+    cluster.status()
     return cluster
 
 
@@ -75,7 +75,7 @@ def test_group_in_maintenance_explains_who_started_the_maintenance() -> None:
 def test_group_on_hold_explains_the_reason_and_the_command_that_starts_it() -> None:
     cluster = web()
     cluster.assigned(1, phase="hold", cause="node_lost", reasons=(Reason(code="priority_zero"),))
-    cluster.fact(states="offline", stopped=True)
+    cluster.status(states="offline", stopped=True)
     found = group(cluster)
     assert found.findings == ("the priority is 0: the group starts only on request",)
     assert found.waits_for == ("the priority is 0: the group starts only on request",)
@@ -99,7 +99,7 @@ def test_group_that_has_begun_to_start_waits_for_no_other_group() -> None:
     cluster.resource("data", "db")
     cluster.group("g", depends_on=(("db",),))
     cluster.assigned(1, at_s=990.0)
-    cluster.fact(states="starting")
+    cluster.status(states="starting")
     assert not group(cluster).waits_for
 
 
@@ -108,7 +108,7 @@ def test_node_explains_which_groups_it_runs_and_which_it_cannot_run() -> None:
     cluster.group("other")
     cluster.resource("disk", "other", possible_owners=(2,))
     cluster.assigned(2, "other")
-    cluster.fact("other")
+    cluster.status("other")
     found = node(cluster, 1)
     assert (found.state_sentence, found.why_so) == ("n1 is up", ("it is the coordinator of the cluster",))
     assert [(h.group, h.why[0]) for h in found.hosts] == [("g", "n1 had the fewest groups when the group was created")]
@@ -124,7 +124,7 @@ def test_drained_node_explains_which_groups_remain_and_why() -> None:
     cluster.assigned(1, "stays")
     cluster.node(1, paused=True, drain="d")
     cluster.carry_out()
-    cluster.fact(states="online")
+    cluster.status(states="online")
     found = node(cluster, 1)
     assert found.leaving == (
         "g is moving to n2, but addr and site have not stopped yet",
@@ -145,7 +145,7 @@ def test_node_that_is_down_explains_the_proof_of_its_loss() -> None:
 def test_failed_resource_explains_its_dependency_and_its_remaining_restarts() -> None:
     cluster = web()
     cluster.assigned(1)
-    cluster.fact(states="failed")
+    cluster.status(states="failed")
     found = resource(cluster, "site")
     assert "it depends on addr, which is not online" in found.waits_for
     assert found.if_it_fails[0] == "it is restarted on its node, at most 3 times within 15 min"
@@ -167,7 +167,7 @@ def test_manual_move_is_explained_only_while_it_prevents_a_failback() -> None:
     by_hand = tuple(Reason(code="moved_by_hand", node=node, detail=f"{node}.a") for node in (1, 2))
 
     def barred() -> list[str]:
-        cluster.fact()
+        cluster.status()
         return [words for words in group(cluster).why_here if words.startswith("it does not go back")]
 
     cluster.assigned(2, cause="moved", no_failback_to=by_hand)
@@ -182,7 +182,7 @@ def test_manual_move_is_explained_only_while_it_prevents_a_failback() -> None:
 def test_explanation_proposes_to_end_maintenance_before_a_group_is_started() -> None:
     cluster = web()
     cluster.assigned(1)
-    cluster.fact(states="offline")
+    cluster.status(states="offline")
     cluster.intent(persistent_state=False)
     cluster.node(1, maintenance=Maintenance(author="ann", reason="disks"))
     assert group(cluster).what_would_help == (
@@ -193,8 +193,8 @@ def test_explanation_proposes_to_end_maintenance_before_a_group_is_started() -> 
 
 def test_remedy_for_a_failed_resource_is_not_proposed_for_a_resource_that_still_starts() -> None:
     cluster = running()
-    cluster.fact(
-        resources={"addr": ResourceFact(state="failed", exhausted=True), "site": ResourceFact(state="starting")}
+    cluster.status(
+        resources={"addr": ResourceStatus(state="failed", exhausted=True), "site": ResourceStatus(state="starting")}
     )
     found = group(cluster)
     (failed, starting) = found.why_not_running
@@ -205,5 +205,5 @@ def test_remedy_for_a_failed_resource_is_not_proposed_for_a_resource_that_still_
 
 def test_last_failure_stays_visible_after_the_failures_were_reset() -> None:
     cluster = running()
-    cluster.fact(resources={"addr": ResourceFact(state="online", last_failure="exit 1")})
+    cluster.status(resources={"addr": ResourceStatus(state="online", last_failure="exit 1")})
     assert resource(cluster, "addr").failures == ("earlier failures on n1, last error: exit 1",)

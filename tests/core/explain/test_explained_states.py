@@ -13,20 +13,20 @@ from quorate.model import keys
 from quorate.model.maintenance import Maintenance
 from quorate.model.membership import Attestation, MemberRecord, SuspicionRecord
 from quorate.model.nodes import NodeSpec
-from quorate.model.resources.workload import ResourceFact, ResourceFlags
+from quorate.model.resources.workload import ResourceFlags, ResourceStatus
 
 NOW = DecisionTime(1000.0)
-STUCK = ResourceFact(state="unable_to_stop", detail="the disk is busy")
-AWAITS_RESTART = ResourceFact(state="failed", restarts=1, restart_at_s=1005.0)
+STUCK = ResourceStatus(state="unable_to_stop", detail="the disk is busy")
+AWAITS_RESTART = ResourceStatus(state="failed", restarts=1, restart_at_s=1005.0)
 
 
-def reported(state: ResourceFact, **spec: object) -> Cluster:
+def reported(state: ResourceStatus, **spec: object) -> Cluster:
     """Return a cluster in which node 1 reports this state of the resource `r`."""
     cluster = Cluster()
     cluster.group()
     cluster.resource("r", **spec)  # type: ignore[arg-type]
     cluster.assigned(1)
-    cluster.fact(resources={"r": state})
+    cluster.status(resources={"r": state})
     return cluster
 
 
@@ -51,23 +51,23 @@ def of_node(cluster: Cluster, node: int = 1) -> NodeExplanation:
     ],
 )
 def test_resource_explains_what_its_type_has_reported(flags: ResourceFlags, sentence: str) -> None:
-    assert of_resource(reported(ResourceFact(state="online", flags=flags))).why_so == (sentence,)
+    assert of_resource(reported(ResourceStatus(state="online", flags=flags))).why_so == (sentence,)
 
 
 @pytest.mark.parametrize(
     ("state", "wait"),
     [
         (AWAITS_RESTART, "it waits for restart 1 of 3, which is due in 5 s"),
-        (ResourceFact(state="failed", retry_at_s=1030.0), "the next try is in 30 s"),
-        (ResourceFact(state="failed", retry_at_s=990.0), "the next try is in 0 s"),
+        (ResourceStatus(state="failed", retry_at_s=1030.0), "the next try is in 30 s"),
+        (ResourceStatus(state="failed", retry_at_s=990.0), "the next try is in 0 s"),
     ],
 )
-def test_resource_explains_what_its_owner_waits_for(state: ResourceFact, wait: str) -> None:
+def test_resource_explains_what_its_owner_waits_for(state: ResourceStatus, wait: str) -> None:
     assert of_resource(reported(state, restart_threshold=3)).waits_for == (wait,)
 
 
 def test_resource_explains_that_its_group_is_on_hold_or_moves() -> None:
-    cluster = reported(ResourceFact(state="offline"))
+    cluster = reported(ResourceStatus(state="offline"))
     cluster.assigned(1, number=2, phase="hold")
     assert of_resource(cluster).waits_for[0] == "its group is on hold"
     assert of_resource(cluster).what_would_help == ("find the reason: quorate explain group g",)
@@ -76,14 +76,14 @@ def test_resource_explains_that_its_group_is_on_hold_or_moves() -> None:
 
 
 def test_resource_on_a_paused_node_proposes_to_resume_the_node() -> None:
-    cluster = reported(ResourceFact(state="offline"))
+    cluster = reported(ResourceStatus(state="offline"))
     cluster.node(1, paused=True)
     assert of_resource(cluster).waits_for == ("n1 is paused, so no resource starts there",)
     assert of_resource(cluster).what_would_help == ("quorate node resume n1",)
 
 
 def test_resource_without_restarts_left_shows_its_failures_and_how_to_start_it() -> None:
-    cluster = reported(ResourceFact(state="failed", exhausted=True, failures=2, last_failure="exit 1"))
+    cluster = reported(ResourceStatus(state="failed", exhausted=True, failures=2, last_failure="exit 1"))
     found = of_resource(cluster)
     assert found.if_it_fails[0] == "no restarts are left on this node"
     assert found.failures == ("2 failures on n1, last error: exit 1",)
@@ -101,7 +101,7 @@ def test_resource_without_restarts_left_shows_its_failures_and_how_to_start_it()
     ],
 )
 def test_resource_that_cannot_move_its_group_promises_no_failover(spec: dict[str, object], sentence: str) -> None:
-    found = of_resource(reported(ResourceFact(state="online"), **spec)).if_it_fails
+    found = of_resource(reported(ResourceStatus(state="online"), **spec)).if_it_fails
     assert sentence in found
     assert not any("moves to another node" in one for one in found)
 
@@ -125,7 +125,7 @@ def test_group_explains_when_its_failed_resource_restarts() -> None:
 
 
 def test_group_explains_that_its_owner_has_restarted() -> None:
-    cluster = reported(ResourceFact(state="online"))
+    cluster = reported(ResourceStatus(state="online"))
     cluster.member(1, incarnation_id="b")
     assert of_group(cluster).why_not_running == ("n1 has restarted and has not got the group again yet",)
 
@@ -164,7 +164,7 @@ def test_node_in_maintenance_names_the_person_and_the_reason() -> None:
 
 
 def test_drained_node_says_what_the_coordinator_does_next_with_its_group() -> None:
-    cluster = reported(ResourceFact(state="online"))
+    cluster = reported(ResourceStatus(state="online"))
     cluster.node(1, paused=True, drain="d")
     (leaving,) = of_node(cluster).leaving
     assert leaving.startswith("g leaves next")
@@ -173,5 +173,5 @@ def test_drained_node_says_what_the_coordinator_does_next_with_its_group() -> No
 
 
 def test_group_that_runs_names_what_has_failed_inside_its_resources() -> None:
-    found = of_group(reported(ResourceFact(state="online", flags=ResourceFlags(embedded="aws refuses"))))
+    found = of_group(reported(ResourceStatus(state="online", flags=ResourceFlags(embedded="aws refuses"))))
     assert found.embedded_failures == ("resource r: aws refuses",)

@@ -14,7 +14,7 @@ from quorate.model import keys
 from quorate.model.maintenance import Maintenance
 from quorate.model.membership import JoinRequest, NodeFailures
 from quorate.model.nodes import ClusterSpec, NodeSpec
-from quorate.model.topology import PathsFact
+from quorate.model.topology import PathsStatus
 from quorate.model.versions import RELEASE, Software
 
 START = "start node n3 on its machine: systemctl start quorate"
@@ -29,7 +29,7 @@ def without_third(*, asks: bool = False, release: int = RELEASE, failures: int =
     if asks:
         offered = Software(version="9", release=release, lowest_release=release - 1)
         cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b", boot_id="b", software=offered))
-    cluster.put(keys.fact(1, "paths"), PathsFact(node=1, incarnation="1.a", heard={"a": (2, 3) if heard else (2,)}))
+    cluster.put(keys.status(1, "paths"), PathsStatus(node=1, incarnation="1.a", heard={"a": (2, 3) if heard else (2,)}))
     return cluster
 
 
@@ -74,7 +74,7 @@ def test_version_of_the_other_nodes_is_proposed_for_a_node_with_another_release(
     )
     assert steps(cluster) == (text,)
     for node, release in ((1, RELEASE + 1), (2, RELEASE)):
-        cluster.put(keys.fact(node, "software"), Software(version=f"0.{release}", release=release))
+        cluster.put(keys.status(node, "software"), Software(version=f"0.{release}", release=release))
     assert steps(cluster) == (f"{text}: 0.{RELEASE}",), "during an upgrade, the older version works with both"
 
 

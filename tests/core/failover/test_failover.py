@@ -22,7 +22,7 @@ def owned(owner: int, nodes: int = 3, **spec: object) -> Cluster:
     cluster.group(**spec)  # type: ignore[arg-type]
     cluster.resource("r")
     cluster.assigned(owner)
-    cluster.fact()
+    cluster.status()
     return cluster
 
 
@@ -69,7 +69,7 @@ def test_group_gets_a_new_assignment_when_its_owner_has_restarted() -> None:
 @pytest.mark.conformance("FO-02")
 def test_failover_goes_to_the_next_preferred_owner() -> None:
     cluster = owned(2, preferred_owners=(1, 2, 3))
-    cluster.fact(gives_up=FAILED)
+    cluster.status(gives_up=FAILED)
     made = cluster.carry_out()
     assert (made.phase, made.to) == ("stop", 3)
 
@@ -78,7 +78,7 @@ def test_failover_goes_to_the_next_preferred_owner() -> None:
 def test_failover_from_the_last_preferred_owner_that_is_up_goes_to_the_first() -> None:
     cluster = owned(2, preferred_owners=(1, 2, 3))
     cluster.member(3, up=False)
-    cluster.fact(gives_up=FAILED)
+    cluster.status(gives_up=FAILED)
     assert cluster.carry_out().to == 1
 
 
@@ -95,7 +95,7 @@ def test_group_of_a_lost_node_goes_to_the_next_preferred_owner_that_is_up(lost: 
 def test_group_fails_over_only_to_a_possible_owner_of_all_its_resources() -> None:
     cluster = owned(3, preferred_owners=(1, 2))
     cluster.resource("r2", possible_owners=(2, 3))
-    cluster.fact()
+    cluster.status()
     cluster.member(3, up=False)
     made = cluster.carry_out()
     assert made.owner == 2
@@ -117,16 +117,16 @@ def test_moved_group_starts_on_the_target_only_after_the_source_has_stopped_it()
     stop = cluster.carry_out()
     assert (stop.owner, stop.phase, stop.to) == (1, "stop", 2)
     assert cluster.decide() is None
-    cluster.fact(states="stopping")
+    cluster.status(states="stopping")
     assert cluster.decide() is None
-    cluster.fact(states="offline", stopped=True)
+    cluster.status(states="offline", stopped=True)
     run = cluster.carry_out()
     assert (run.owner, run.phase, run.number) == (2, "run", stop.number + 1)
 
 
 def test_stop_report_for_an_older_assignment_does_not_complete_a_move() -> None:
     cluster = owned(1)
-    cluster.fact(states="offline", stopped=True)
+    cluster.status(states="offline", stopped=True)
     cluster.intent(persistent_state=True, move=Move(id="m", to=2))
     cluster.carry_out()
     assert cluster.decide() is None
@@ -141,21 +141,21 @@ def without_late_retries(cluster: Cluster) -> Cluster:
 def test_pauses_between_failovers_beyond_the_limit_double_up_to_ten_minutes() -> None:
     cluster, at_s = owned(1, nodes=2), 100.0
     for pause_s in (0, 30, 60, 120, 240, 480, 600, 600):
-        cluster.fact(states="failed", gives_up=FAILED)
+        cluster.status(states="failed", gives_up=FAILED)
         at_s += pause_s
         assert not pause_s or cluster.decide(wall_s=at_s - 1) is None
         assert cluster.carry_out(wall_s=at_s).phase == "stop"
-        cluster.fact(states="offline", stopped=True)
+        cluster.status(states="offline", stopped=True)
         assert cluster.carry_out(wall_s=at_s).phase == "run"
 
 
 def test_failovers_without_late_retries_stop_at_the_threshold_for_the_period() -> None:
     cluster = without_late_retries(owned(1, nodes=2))
-    cluster.fact(gives_up=FAILED)
+    cluster.status(gives_up=FAILED)
     assert cluster.carry_out(wall_s=100.0).to == 2
-    cluster.fact(states="offline", stopped=True)
+    cluster.status(states="offline", stopped=True)
     assert cluster.carry_out().owner == 2
-    cluster.fact(states="failed", gives_up=FAILED)
+    cluster.status(states="failed", gives_up=FAILED)
     assert cluster.decide(wall_s=200.0) is None
     assert cluster.decide(wall_s=100.0 + 6 * 3600 + 1) is not None
 
@@ -164,11 +164,11 @@ def test_failovers_without_late_retries_stop_at_the_threshold_for_the_period() -
 def test_group_fails_over_as_often_as_its_own_threshold_and_period_allow(threshold: int) -> None:
     cluster = without_late_retries(owned(1, nodes=3, failover_threshold=threshold, failover_period_h=2))
     for _ in range(threshold):
-        cluster.fact(states="failed", gives_up=FAILED)
+        cluster.status(states="failed", gives_up=FAILED)
         assert cluster.carry_out(wall_s=100.0).phase == "stop"
-        cluster.fact(states="offline", stopped=True)
+        cluster.status(states="offline", stopped=True)
         assert cluster.carry_out(wall_s=100.0).phase == "run"
-    cluster.fact(states="failed", gives_up=FAILED)
+    cluster.status(states="failed", gives_up=FAILED)
     assert cluster.decide(wall_s=100.0 + 2 * 3600 - 1) is None
     assert cluster.carry_out(wall_s=100.0 + 2 * 3600 + 1).phase == "stop"
 
@@ -178,18 +178,18 @@ def test_group_fails_over_as_often_as_its_own_threshold_and_period_allow(thresho
 def test_group_may_fail_over_as_often_as_there_are_other_nodes_by_default(nodes: int) -> None:
     cluster = owned(1, nodes=nodes)
     for _ in range(nodes - 1):
-        cluster.fact(states="failed", gives_up=FAILED)
+        cluster.status(states="failed", gives_up=FAILED)
         assert cluster.carry_out().phase == "stop"
-        cluster.fact(states="offline", stopped=True)
+        cluster.status(states="offline", stopped=True)
         assert cluster.carry_out().phase == "run"
-    cluster.fact(states="failed", gives_up=FAILED)
+    cluster.status(states="failed", gives_up=FAILED)
     assert cluster.decide() is None
 
 
 @pytest.mark.conformance("FO-10")
 def test_group_with_failover_threshold_0_does_not_fail_over() -> None:
     cluster = owned(1, failover_threshold=0)
-    cluster.fact(states="failed", gives_up=FAILED)
+    cluster.status(states="failed", gives_up=FAILED)
     assert cluster.decide() is None
 
 
@@ -265,7 +265,7 @@ def test_a_paused_node_keeps_its_groups() -> None:
 def back(cluster: Cluster, node: int) -> None:
     cluster.member(node, up=False)
     cluster.carry_out()
-    cluster.fact()
+    cluster.status()
     cluster.member(node, incarnation_id="b")
 
 
@@ -310,7 +310,7 @@ def test_group_does_not_fail_back_to_a_node_that_runs_but_is_not_admitted() -> N
     cluster = owned(1, preferred_owners=(1,), auto_failback_type=1)
     cluster.member(1, up=False)
     cluster.carry_out()
-    cluster.fact()
+    cluster.status()
     cluster.put(keys.join(1), JoinRequest(node=1, incarnation="1.b"))
     assert cluster.decide() is None
     cluster.member(1, incarnation_id="b")
@@ -321,10 +321,10 @@ def test_manually_moved_group_fails_back_only_after_its_preferred_owner_restarts
     cluster = owned(1, preferred_owners=(1,), auto_failback_type=1)
     cluster.intent(persistent_state=True, move=Move(id="m", to=2))
     cluster.carry_out()
-    cluster.fact(states="offline", stopped=True)
+    cluster.status(states="offline", stopped=True)
     cluster.carry_out()
     cluster.intent(persistent_state=True)
-    cluster.fact()
+    cluster.status()
     assert cluster.decide() is None
     cluster.member(1, up=False)
     cluster.member(1, incarnation_id="b")
@@ -336,7 +336,7 @@ def test_moving_group_goes_to_another_node_if_its_target_is_lost() -> None:
     cluster.node(1, paused=True, drain="d1")
     assert cluster.carry_out().to == 2
     cluster.member(2, up=False)
-    cluster.fact(states="offline", stopped=True)
+    cluster.status(states="offline", stopped=True)
     made = cluster.carry_out()
     assert made.owner == 3
     assert Reason(code="node_down", node=2) in made.reasons

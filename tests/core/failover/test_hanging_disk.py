@@ -9,17 +9,17 @@ from in_memory.small_views import Cluster
 
 from quorate.core.failover.hanging_disk import may_reset_for
 from quorate.model import keys
-from quorate.model.membership import WatchdogFact
-from quorate.model.resources.workload import GroupFact, ResourceFact, ResourceFlags
+from quorate.model.membership import WatchdogStatus
+from quorate.model.resources.workload import GroupStatus, ResourceFlags, ResourceStatus
 
 
 def hang_on_node_2(made: Cluster) -> None:
     made.group("other")
     made.assigned(2, "other")
     now = made.view.assignments["other"].record
-    hanging = {"data": ResourceFact(state="unable_to_stop", flags=ResourceFlags(disk_hangs=True))}
-    fact = GroupFact(group="other", incarnation=now.incarnation, number=now.number, resources=hanging)
-    made.put(keys.fact_group(2, "other"), fact)
+    hanging = {"data": ResourceStatus(state="unable_to_stop", flags=ResourceFlags(disk_hangs=True))}
+    status = GroupStatus(group="other", incarnation=now.incarnation, number=now.number, resources=hanging)
+    made.put(keys.status_group(2, "other"), status)
 
 
 OBSTACLES: dict[str, Callable[[Cluster], object]] = {
@@ -40,7 +40,7 @@ def test_node_is_not_reset_in_vain(obstacle: str) -> None:
     made = Cluster()
     made.group()
     made.resource("disk", required_proof="watchdog", possible_owners=(2, 3))
-    made.put(keys.fact(3, "watchdog"), WatchdogFact(incarnation="3.a", timeout_s=5.0))
+    made.put(keys.status(3, "watchdog"), WatchdogStatus(incarnation="3.a", timeout_s=5.0))
     assert may_reset_for(made.view, 3, "g", 0.0)
     OBSTACLES[obstacle](made)
     assert not may_reset_for(made.view, 3, "g", 0.0)

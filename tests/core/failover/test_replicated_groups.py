@@ -947,7 +947,7 @@ def test_primary_does_not_rely_on_a_copy_before_its_node_has_noted_that_it_is_wh
     cluster = ReplicatedCluster()
     cluster.run()
     cluster.silent.add(3)
-    cluster.put(keys.fact_replica(3, "r"), replace(cluster.view.replicas["r"][3].record, complete=False))
+    cluster.put(keys.status_replica(3, "r"), replace(cluster.view.replicas["r"][3].record, complete=False))
     cluster.run()
     assert cluster.durability == (any_one_of(1, 2),)
 

@@ -15,8 +15,8 @@ from quorate.model import keys
 from quorate.model.maintenance import Maintenance
 from quorate.model.membership import FormingRecord, JoinRequest, MemberRecord
 from quorate.model.nodes import ClusterIntent, ClusterSpec, NodeSpec
-from quorate.model.resources.workload import CORE_GROUP, GroupFact, Move, Reason, ResourceFact, ResourceFlags
-from quorate.model.topology import PathsFact
+from quorate.model.resources.workload import CORE_GROUP, GroupStatus, Move, Reason, ResourceFlags, ResourceStatus
+from quorate.model.topology import PathsStatus
 
 FAILED = Reason(code="resource_failed_for_good", subject="r")
 
@@ -28,7 +28,7 @@ def owned(owner: int, nodes: int = 3, **spec: object) -> Cluster:
     cluster.group(**spec)  # type: ignore[arg-type]
     cluster.resource("r")
     cluster.assigned(owner)
-    cluster.fact()
+    cluster.status()
     return cluster
 
 
@@ -78,7 +78,7 @@ def test_group_does_not_wait_for_a_node_whose_heartbeats_are_blocked() -> None:
     formed(cluster, 1000.0, 3)
     cluster.member(3, up=False)
     cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b"))
-    cluster.put(keys.fact(1, "paths"), PathsFact(node=1, incarnation="1.a"))
+    cluster.put(keys.status(1, "paths"), PathsStatus(node=1, incarnation="1.a"))
     assert codes(cluster.decision_result(wall_s=1001.0, joining_since_s={3: 1000.0}).waits) == ["waits_for_node"]
     cluster.view.blocked_pairs = BlockedPairTimers().look(cluster.view, 0.0, timeout_s=0.0)
     assert cluster.decision_result(wall_s=1001.0, joining_since_s={3: 1000.0}).decisions
@@ -122,7 +122,7 @@ def test_cold_start_setting_keeps_a_group_offline_until_somebody_asks_for_it() -
     cluster.member(3, up=False)
     made = cluster.carry_out(wall_s=1001.0)
     assert (made.owner, made.phase) == (1, "hold")
-    cluster.fact(states="offline", stopped=True)
+    cluster.status(states="offline", stopped=True)
     assert codes(cluster.decision_result().waits) == ["cold_start_off"]
     cluster.intent(persistent_state=True, clear_failures=1)
     assert cluster.carry_out().phase == "run"
@@ -158,7 +158,7 @@ def test_group_with_priority_0_changes_its_owner_and_starts_only_on_request() ->
     cluster.member(3, up=False)
     made = cluster.carry_out()
     assert (made.owner, made.phase) == (1, "hold")
-    cluster.fact(states="offline", stopped=True)
+    cluster.status(states="offline", stopped=True)
     cluster.intent(persistent_state=True, clear_failures=1)
     assert cluster.carry_out().phase == "run"
 
@@ -199,7 +199,7 @@ def test_group_with_enforced_anti_affinity_waits_until_the_other_group_is_offlin
     cluster.member(2, up=False)
     made = cluster.carry_out()
     assert (made.owner, made.phase) == (1, "hold")
-    cluster.fact(states="offline", stopped=True)
+    cluster.status(states="offline", stopped=True)
     assert codes(cluster.decision_result().waits) == ["anti_affinity", "node_down"]
     cluster.intent("other", persistent_state=False)
     assert cluster.carry_out().phase == "run"
@@ -224,15 +224,15 @@ def test_group_preempts_one_of_lower_priority_which_returns_when_there_is_room()
     cluster.group("low", priority=1000, demand={"memory": 4})
     cluster.resource("lr", "low")
     cluster.assigned(1, "low")
-    cluster.fact("low")
+    cluster.status("low")
     cluster.member(2, up=False)
     made = {decision.assignment.group: decision.assignment for decision in cluster.decision_result().decisions}
     assert (made["low"].phase, made["low"].cause, made["g"].phase) == ("hold", "preempted", "hold")
     for group, assignment in made.items():
         cluster.put(keys.ASSIGNMENT + group, assignment)
-    cluster.fact(states="offline", stopped=True)
+    cluster.status(states="offline", stopped=True)
     assert cluster.decision_result().decisions == ()  # the room is not free yet, and no other group must stop
-    cluster.fact("low", states="offline", stopped=True)
+    cluster.status("low", states="offline", stopped=True)
     assert cluster.carry_out().phase == "run"
     assert codes(cluster.decision_result("low").waits) == ["lacks_capacity", "node_down"]
     cluster.member(2, incarnation_id="b")
@@ -248,7 +248,7 @@ def test_room_made_for_a_group_is_not_taken_by_a_group_of_lower_priority() -> No
         cluster.group(group, priority=priority, demand={"memory": 2 if group == "wide" else 1})
         cluster.resource(f"{group}r", group)
         cluster.assigned(node, group)
-        cluster.fact(group)
+        cluster.status(group)
     cluster.member(1, up=False)
     batches = []
     for _ in range(9):
@@ -257,7 +257,7 @@ def test_room_made_for_a_group_is_not_taken_by_a_group_of_lower_priority() -> No
         for one in found.decisions:
             cluster.put(keys.ASSIGNMENT + one.assignment.group, one.assignment)
             runs = one.assignment.phase == "run"
-            cluster.fact(one.assignment.group, states="online" if runs else "offline", stopped=not runs)
+            cluster.status(one.assignment.group, states="online" if runs else "offline", stopped=not runs)
     assert batches[0] == {"g": ("hold", 2), "least": ("hold", 3), "lesser": ("run", 2)}
     assert batches[1] == {"g": ("run", 3), "least": ("run", 2)}
     assert not any(batches[2:])
@@ -319,7 +319,7 @@ def test_failback_waits_until_other_groups_free_the_capacity_of_the_node() -> No
     assert cluster.carry_out().to == 1
     cluster.member(1, up=False)
     cluster.assigned(2, number=3)
-    cluster.fact()
+    cluster.status()
     assert cluster.decision_result() == NO_CHANGE, "a node that is down tells by itself when it is back"
 
 
@@ -327,16 +327,16 @@ def test_drained_group_returns_only_if_its_node_is_told_to_take_groups_back() ->
     cluster = owned(1)
     cluster.node(1, paused=True, drain="d")
     away = cluster.carry_out()
-    cluster.fact(states="offline", stopped=True)
+    cluster.status(states="offline", stopped=True)
     assert (away.cause, cluster.carry_out().drained_from) == ("drained", 1)
-    cluster.fact()
+    cluster.status()
     cluster.node(1)
     assert cluster.decide() is None
     cluster.node(1, failback_after_drain="x")
     assert cluster.carry_out().to == 1
-    cluster.fact(states="offline", stopped=True)
+    cluster.status(states="offline", stopped=True)
     cluster.carry_out()
-    cluster.fact()
+    cluster.status()
     assert cluster.decide() is None
 
 
@@ -348,10 +348,10 @@ def test_moved_group_returns_if_it_cannot_come_online_on_the_target() -> None:
     cluster = owned(1)
     cluster.intent(persistent_state=True, move=Move(id="m", to=2, return_on_error=True))
     cluster.carry_out()
-    cluster.fact(states="offline", stopped=True)
+    cluster.status(states="offline", stopped=True)
     assert cluster.carry_out().returns_to == 1
     cluster.intent(persistent_state=True)
-    cluster.fact(states="failed", gives_up=FAILED)
+    cluster.status(states="failed", gives_up=FAILED)
     back = cluster.carry_out()
     assert (back.to, back.cause, back.failovers) == (1, "returned", ())
 
@@ -360,12 +360,12 @@ def test_failure_after_a_completed_move_is_a_failover_and_not_a_return() -> None
     cluster = owned(1)
     cluster.intent(persistent_state=True, move=Move(id="m", to=2, return_on_error=True))
     cluster.carry_out()
-    cluster.fact(states="offline", stopped=True)
+    cluster.status(states="offline", stopped=True)
     cluster.carry_out()
     cluster.intent(persistent_state=True)
-    cluster.fact()
+    cluster.status()
     assert cluster.carry_out().returns_to == 0
-    cluster.fact(gives_up=FAILED)
+    cluster.status(gives_up=FAILED)
     assert cluster.carry_out().cause == "resource_failed"
 
 
@@ -384,7 +384,7 @@ def test_cancelled_move_keeps_the_group_on_its_node(stopped: bool) -> None:
     cluster = owned(1)
     cluster.intent(persistent_state=True, move=Move(id="m", to=2))
     cluster.carry_out()
-    cluster.fact(states="offline" if stopped else "online", stopped=stopped)
+    cluster.status(states="offline" if stopped else "online", stopped=stopped)
     cluster.intent(persistent_state=True, move=Move(id="x", cancels=True))
     decision = cluster.decide()
     assert decision is not None
@@ -399,7 +399,7 @@ def test_cancelled_move_does_not_stop_a_drain() -> None:
     assert cluster.carry_out().cause == "drained"
     cluster.intent(persistent_state=True, move=Move(id="x", cancels=True))
     assert cluster.decide() is None
-    cluster.fact(states="offline", stopped=True)
+    cluster.status(states="offline", stopped=True)
     assert cluster.carry_out().owner == 2
 
 
@@ -417,21 +417,21 @@ def test_group_that_is_locked_from_moving_fails_over_but_is_not_moved_or_drained
     assert cluster.carry_out().owner == 2
 
 
-def with_fact(cluster: Cluster, **resource: object) -> None:
+def with_status(cluster: Cluster, **resource: object) -> None:
     """Record the owner's report about its one resource."""
     now = cluster.view.assignments["g"].record
-    told = ResourceFact(**{"state": "online", **resource})  # type: ignore[arg-type]
-    made = GroupFact(group="g", incarnation=now.incarnation, number=now.number, resources={"r": told})
-    cluster.put(keys.fact_group(now.owner, "g"), made)
+    told = ResourceStatus(**{"state": "online", **resource})  # type: ignore[arg-type]
+    made = GroupStatus(group="g", incarnation=now.incarnation, number=now.number, resources={"r": told})
+    cluster.put(keys.status_group(now.owner, "g"), made)
 
 
 def test_group_with_a_locked_resource_is_not_drained_and_does_not_fail_back() -> None:
     cluster = owned(2, preferred_owners=(1,), auto_failback_type=1)
-    with_fact(cluster, flags=ResourceFlags(locked="copying"))
+    with_status(cluster, flags=ResourceFlags(locked="copying"))
     assert cluster.decide() is None
     cluster.node(2, paused=True, drain="d")
     assert codes(cluster.decision_result().waits) == ["node_draining", "resource_locked"]
-    with_fact(cluster)
+    with_status(cluster)
     assert cluster.carry_out().to == 1
 
 
@@ -439,7 +439,7 @@ def test_group_with_a_locked_resource_is_not_drained_and_does_not_fail_back() ->
 def test_failed_resource_prevents_failback_only_if_it_is_critical(critical: bool) -> None:
     cluster = owned(2, preferred_owners=(1,), auto_failback_type=1)
     cluster.resource("r", critical=critical)
-    with_fact(cluster, state="failed", exhausted=True)
+    with_status(cluster, state="failed", exhausted=True)
     assert (cluster.decide() is None) == critical
 
 
@@ -462,7 +462,7 @@ def test_failed_group_in_maintenance_stays_until_the_maintenance_time_is_over(of
         cluster.node(1, maintenance=by)
     else:
         cluster.put(keys.INTENT_CLUSTER, ClusterIntent(maintenance=by))
-    cluster.fact(states="failed", gives_up=FAILED)
+    cluster.status(states="failed", gives_up=FAILED)
     for _ in range(2):
         waits = cluster.decision_result(wall_s=1999.0)
         assert (waits.decisions, codes(waits.waits), waits.next_check_s) == ((), ["in_maintenance"], 2000.0)

@@ -31,7 +31,7 @@ def lost(proof: Proof = "lease_over", level: ProofLevel = "fenced") -> Cluster:
     cluster.group(required_proof=level)
     cluster.resource("r")
     cluster.assigned(3)
-    cluster.fact()
+    cluster.status()
     cluster.put(keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a", proof=proof))
     return cluster
 

@@ -13,7 +13,7 @@ from quorate.core.authority.timings import CLOCK_RATE_BOUND
 from quorate.core.fencing.available_proof import nodes_without_automatic_proof
 from quorate.core.fencing.watchdog_proof import WatchdogClocks
 from quorate.model import keys
-from quorate.model.membership import MemberRecord, WatchdogFact
+from quorate.model.membership import MemberRecord, WatchdogStatus
 from quorate.model.records import Put
 from quorate.model.resources.proofs import ProofLevel
 
@@ -27,7 +27,7 @@ def lost(level: ProofLevel = "watchdog", life: str = "3.a") -> Cluster:
     cluster.group(required_proof=level)
     cluster.resource("r")
     cluster.assigned(3)
-    cluster.put(keys.fact(3, "watchdog"), WatchdogFact(incarnation=life, timeout_s=W))
+    cluster.put(keys.status(3, "watchdog"), WatchdogStatus(incarnation=life, timeout_s=W))
     cluster.put(keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over"))
     return cluster
 
@@ -74,8 +74,8 @@ def test_node_that_is_down_is_not_reported_as_one_without_a_watchdog() -> None:
 def test_armed_watchdog_can_give_the_proof_watchdog_but_not_fenced() -> None:
     cluster = Cluster()
     cluster.group(required_proof="watchdog")
-    cluster.put(keys.fact(3, "watchdog"), WatchdogFact(incarnation="3.a", timeout_s=W))
-    cluster.put(keys.fact(2, "watchdog"), WatchdogFact(incarnation="2.former", timeout_s=W))
+    cluster.put(keys.status(3, "watchdog"), WatchdogStatus(incarnation="3.a", timeout_s=W))
+    cluster.put(keys.status(2, "watchdog"), WatchdogStatus(incarnation="2.former", timeout_s=W))
     assert nodes_without_automatic_proof(cluster.view, "g") == (1, 2)
     cluster.group(required_proof="fenced")
     assert nodes_without_automatic_proof(cluster.view, "g") == (1, 2, 3)

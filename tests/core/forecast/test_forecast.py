@@ -126,10 +126,10 @@ def owned_web(**site: object) -> Cluster:
     cluster.resource("addr", "web", **site)
     cluster.resource("site", "web", depends_on=(("addr",),))
     cluster.assigned(1, "web")
-    cluster.fact("web")
+    cluster.status("web")
     now = cluster.view.assignments["web"].record
-    fact, _ = simulate_assignment(cluster.view, now, NOW.wall_s)  # the group was online, so the owner reports proofs
-    cluster.put(keys.fact_group(1, "web"), fact)
+    status, _ = simulate_assignment(cluster.view, now, NOW.wall_s)  # the group was online, so the owner reports proofs
+    cluster.put(keys.status_group(1, "web"), status)
     return cluster
 
 
@@ -164,8 +164,8 @@ def test_forecast_starts_and_moves_nothing_during_maintenance() -> None:
     cluster = owned_web()
     cluster.intent("web", persistent_state=False)
     now = cluster.view.assignments["web"].record
-    fact, _ = simulate_assignment(cluster.view, now, NOW.wall_s)
-    cluster.put(keys.fact_group(1, "web"), fact)
+    status, _ = simulate_assignment(cluster.view, now, NOW.wall_s)
+    cluster.put(keys.status_group(1, "web"), status)
     intent = GroupIntent(persistent_state=True, maintenance=Maintenance(author="ann"))
     found = imagined(cluster, keys.INTENT_GROUP + "web", intent)
     assert not found.steps
@@ -181,8 +181,8 @@ def test_forecast_of_a_node_stop_shows_which_groups_move_and_which_end() -> None
     cluster.resource("addr", "goes")
     cluster.assigned(2, "stays")
     cluster.assigned(2, "goes")
-    cluster.fact("stays")
-    cluster.fact("goes")
+    cluster.status("stays")
+    cluster.status("goes")
     imagined = cluster.view.copy_with_writes([(f"{keys.INTENT_NODE}2", encode(NodeIntent(stopping=True)))])
     found = predict(cluster.view, imagined, NOW)
     assert [(s.group, s.what, s.source, s.target) for s in found.steps] == [
@@ -215,7 +215,7 @@ def test_forecast_of_a_lost_majority_moves_no_group() -> None:
     cluster.group("web")
     cluster.resource("site", "web")
     cluster.assigned(1, "web")
-    cluster.fact("web")
+    cluster.status("web")
     found = loss_of(cluster.view, {1}, NOW)
     assert not found.keeps_majority
     assert not found.prediction.steps
@@ -231,7 +231,7 @@ def owned_db(nodes: int, quorum_votes: int = 0) -> Cluster:
     cluster.group("db", required_proof="fenced")
     cluster.resource("disk", "db")
     cluster.assigned(1, "db")
-    cluster.fact("db")
+    cluster.status("db")
     return cluster
 
 
@@ -263,7 +263,7 @@ def test_forecast_of_a_node_loss_includes_the_groups_that_are_preempted() -> Non
         cluster.group(group, priority=priority, demand={"memory": need})
         cluster.resource(f"{group}1", group)
         cluster.assigned(node, group)
-        cluster.fact(group)
+        cluster.status(group)
     found = loss_of(cluster.view, {1}, NOW)
     assert found.keeps_majority
     assert {(one.group, one.what, one.source, one.target) for one in found.moved} == {

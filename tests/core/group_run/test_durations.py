@@ -6,7 +6,7 @@ from in_memory.small_views import Cluster
 
 from quorate.core.group_run import GroupRun
 from quorate.core.group_run.durations import Durations, interruption_ms, last_durations
-from quorate.model.resources.workload import Assignment, GroupFact, GroupIntent, ResourceFact, ResourceSpec
+from quorate.model.resources.workload import Assignment, GroupIntent, GroupStatus, ResourceSpec, ResourceStatus
 
 DISK = ResourceSpec(id="disk", name="disk", type="t", group="g")
 ADDRESS = ResourceSpec(id="address", name="address", type="t", group="g")
@@ -14,14 +14,14 @@ SERVICE = ResourceSpec(id="service", name="service", type="t", group="g", depend
 MEMBERS = {spec.id: spec for spec in (DISK, ADDRESS, SERVICE)}
 
 
-def step(run: GroupRun, now: float, *, online: bool = True) -> GroupFact:
+def step(run: GroupRun, now: float, *, online: bool = True) -> GroupStatus:
     assignment = Assignment(group="g", owner=1, incarnation="1.a", number=1)
     intent = GroupIntent(persistent_state=online)
     return run.step(now, assignment, {"disk": DISK}, intent, may_start=True, paused=False)[1]
 
 
-def durations(fact: GroupFact) -> tuple[int, int]:
-    return fact.resources["disk"].start_ms, fact.resources["disk"].stop_ms
+def durations(status: GroupStatus) -> tuple[int, int]:
+    return status.resources["disk"].start_ms, status.resources["disk"].stop_ms
 
 
 def test_owner_reports_how_long_the_last_start_and_the_last_stop_took() -> None:
@@ -54,8 +54,8 @@ def test_next_owner_takes_over_the_newest_durations() -> None:
     cluster.resource("disk")
     for owner, start_ms, changed_at_s in ((1, 900, 50.0), (2, 700, 60.0), (3, 0, 70.0)):
         cluster.assigned(owner, number=owner)
-        fact = ResourceFact(state="offline", start_ms=start_ms, stop_ms=start_ms, changed_at_s=changed_at_s)
-        cluster.fact(resources={"disk": fact, "deleted": fact})
+        status = ResourceStatus(state="offline", start_ms=start_ms, stop_ms=start_ms, changed_at_s=changed_at_s)
+        cluster.status(resources={"disk": status, "deleted": status})
     assert last_durations(cluster.view, "g") == {"disk": Durations(700, 700)}
 
 

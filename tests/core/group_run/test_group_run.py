@@ -12,8 +12,8 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.workload import (
     Assignment,
-    GroupFact,
     GroupIntent,
+    GroupStatus,
     ResourceFlags,
     ResourceSpec,
     is_as_desired,
@@ -36,13 +36,13 @@ class Host:
         self.now = 100.0
         self.assignment = Assignment(group="g", owner=1, incarnation="1.a", number=1)
         self.told: list[str] = []
-        self.fact: GroupFact | None = None
+        self.status: GroupStatus | None = None
         self.due: float | None = None
         self.paused = False
         self.failing: set[str] = set()
 
     def step(self) -> tuple[Command, ...]:
-        commands, self.fact, self.due = self.run.step(
+        commands, self.status, self.due = self.run.step(
             self.now, self.assignment, self.members, self.intent, may_start=True, paused=self.paused
         )
         return commands
@@ -75,9 +75,9 @@ def test_resource_that_does_not_stop_blocks_its_group_and_may_fence_its_node() -
     host.step()
     host.run.reported("b", "unable_to_stop", "it does not end")
     assert host.step() == (Respecify(host.members["b"]),), "its provider stays, and nobody asks it again"
-    assert host.fact is not None
-    assert not host.fact.stopped
-    assert host.fact.gives_up is None
+    assert host.status is not None
+    assert not host.status.stopped
+    assert host.status.gives_up is None
     assert host.run.end() == (End("a", host.assignment.number),)
     assert host.run.resource_that_needs_fencing(host.members) == ""
     fencing = replace(host.members["b"], stop_failure_action="fence")
@@ -89,7 +89,7 @@ def test_resource_that_does_not_stop_blocks_its_group_and_may_fence_its_node() -
     host.run.reported("b", "offline", "")
     host.run.reported("a", "offline", "")
     host.step()
-    assert host.fact.stopped
+    assert host.status.stopped
 
 
 @pytest.mark.conformance("DP-01", "DP-02", "FO-07")
@@ -117,8 +117,8 @@ def test_group_with_40_layers_of_shared_dependencies_starts_and_fails_normally()
     host.failing = {"a00"}
     host.crash("a00")
     host.settle()
-    assert host.fact is not None
-    assert host.fact.gives_up is not None
+    assert host.status is not None
+    assert host.status.gives_up is not None
     assert host.states()["last"] == "offline"
 
 
@@ -128,8 +128,8 @@ def test_resource_that_comes_online_is_reported_as_starting() -> None:
     host.step()
     host.run.reported("a", "starting", "")
     host.step()
-    assert host.fact is not None
-    assert host.fact.resources["a"].state == "starting"
+    assert host.status is not None
+    assert host.status.resources["a"].state == "starting"
 
 
 @pytest.mark.conformance("DP-10")
@@ -202,9 +202,9 @@ def test_group_is_given_up_when_a_resource_has_no_restart_left() -> None:
     host.crash("a")
     host.settle()
     assert host.told == ["+a", "+a", "+a"]
-    assert host.fact is not None
-    assert host.fact.gives_up is not None
-    assert host.fact.gives_up.code == "resource_failed_for_good"
+    assert host.status is not None
+    assert host.status.gives_up is not None
+    assert host.status.gives_up.code == "resource_failed_for_good"
 
 
 def test_resource_always_restarts_if_its_failures_are_further_apart_than_the_period() -> None:
@@ -225,8 +225,8 @@ def test_failed_resource_with_restart_action_1_does_not_cause_a_failover() -> No
     host.settle()
     host.crash("a")
     host.settle()
-    assert host.fact is not None
-    assert host.fact.gives_up is None
+    assert host.status is not None
+    assert host.status.gives_up is None
     assert host.states() == {"a": "failed"}
 
 
@@ -237,8 +237,8 @@ def test_failed_resource_with_restart_action_0_is_not_restarted() -> None:
     host.crash("a")
     host.settle()
     assert host.told == ["+a"]
-    assert host.fact is not None
-    assert host.fact.gives_up is None
+    assert host.status is not None
+    assert host.status.gives_up is None
 
 
 def test_failed_resource_restarts_after_its_restart_delay() -> None:
@@ -261,8 +261,8 @@ def test_resource_that_cannot_come_online_is_tried_again_after_the_retry_period(
     host.run.reported("a", state, "no link")  # type: ignore[arg-type]
     host.settle()
     assert host.told == []
-    assert host.fact is not None
-    assert (host.fact.gives_up is not None) == (state == "cannot_here")
+    assert host.status is not None
+    assert (host.status.gives_up is not None) == (state == "cannot_here")
     assert host.due == host.now + 30
     host.now += 29
     host.settle()
@@ -302,12 +302,12 @@ def test_group_is_reported_as_stopped_only_when_all_its_resources_have_ended() -
     host.settle()
     host.assignment = Assignment(group="g", owner=1, incarnation="1.a", number=2, phase="stop", to=2)
     host.step()
-    assert host.fact is not None
-    assert not host.fact.stopped
+    assert host.status is not None
+    assert not host.status.stopped
     host.run.reported("b", "offline", "")
     host.settle()
-    assert host.fact is not None
-    assert host.fact.stopped
+    assert host.status is not None
+    assert host.status.stopped
     assert host.fact.number == 2
 
 
@@ -329,11 +329,11 @@ def test_group_is_not_reported_as_stopped_if_its_resource_host_is_unreachable() 
     host.step()
     host.run.contact_lost(frozenset({"a"}))
     assert host.step() == ()
-    assert host.fact is not None
-    assert not host.fact.stopped
+    assert host.status is not None
+    assert not host.status.stopped
     host.run.host_lost(frozenset({"a"}))
     host.settle()
-    assert host.fact.stopped
+    assert host.status.stopped
 
 
 def test_resource_is_neither_started_nor_stopped_before_its_host_has_reported() -> None:
@@ -342,11 +342,11 @@ def test_resource_is_neither_started_nor_stopped_before_its_host_has_reported() 
     members = {"a": spec("a"), "b": spec("b")}
     assignment = Assignment(group="g", owner=1, incarnation="1.a", number=1)
 
-    def step(assignment: Assignment, *unknown: str) -> tuple[tuple[Command, ...], GroupFact]:
-        commands, fact, _ = run.step(
+    def step(assignment: Assignment, *unknown: str) -> tuple[tuple[Command, ...], GroupStatus]:
+        commands, status, _ = run.step(
             now, assignment, members, ONLINE, may_start=True, paused=False, unknown=frozenset(unknown)
         )
-        return commands, fact
+        return commands, status
 
     stop = Assignment(group="g", owner=1, incarnation="1.a", number=2, phase="stop")
     assert [command.spec.id for command in step(assignment, "a")[0] if isinstance(command, BringOnline)] == ["b"]
@@ -396,8 +396,8 @@ def test_group_counts_as_online_without_an_alternative_that_never_ran_on_its_nod
         host.crash("south")
     host.run.reported("south", "cannot_here", "no interface")
     host.step()
-    assert host.fact is not None
-    cluster.put(keys.fact_group(1, "g"), host.fact)
+    assert host.status is not None
+    cluster.put(keys.status_group(1, "g"), host.status)
     assert state_of(cluster.view, "g") == ("partly_online" if has_worked_here else "online")
-    assert is_as_desired(members, ONLINE, host.fact) != has_worked_here
+    assert is_as_desired(members, ONLINE, host.status) != has_worked_here
     assert has_worked_here or not is_out_of_service(cluster.view, "g")

@@ -12,7 +12,7 @@ from quorate.core.group_run.start_order import StartOrder, StartWait
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import ClusterSpec
-from quorate.model.resources.workload import CORE_GROUP, GroupSetSpec, GroupSpec, ResourceFact
+from quorate.model.resources.workload import CORE_GROUP, GroupSetSpec, GroupSpec, ResourceStatus
 
 
 def waits(cluster: Cluster, group: str = "g", wall_s: float = 1000.0, here: int | None = None) -> StartWait | None:
@@ -39,9 +39,9 @@ def test_group_waits_a_limited_time_for_the_start_of_a_group_of_higher_priority(
     found = waits(cluster)
     assert (code(found), found and found.until_s) == ("waits_for_priority", 1030.0)
     assert waits(cluster, wall_s=1030.0) is None
-    cluster.fact("high", states="failed")
+    cluster.status("high", states="failed")
     assert waits(cluster) is None
-    cluster.fact("high")
+    cluster.status("high")
     assert waits(cluster) is None
 
 
@@ -54,12 +54,12 @@ def test_group_waits_for_the_group_set_it_depends_on_and_for_its_startup_delay()
         keys.SPEC_SET + "s", GroupSetSpec(id="s", name="s", groups=("a", "b"), startup_setting=2, startup_delay_s=20)
     )
     to_start("g", cluster, depends_on=(("s",),))
-    cluster.fact("a")
+    cluster.status("a")
     assert code(waits(cluster)) == "waits_for_provider"
-    cluster.fact("b", changed_at_s=1005.0)
+    cluster.status("b", changed_at_s=1005.0)
     assert waits(cluster, wall_s=1024.0) is not None, "the delay begins when all groups of the set are online"
     assert waits(cluster, wall_s=1025.0) is None
-    cluster.fact("b", states="offline")
+    cluster.status("b", states="offline")
     assert waits(cluster, wall_s=1599.0) is not None
     assert waits(cluster, wall_s=1600.0) is None  # GroupDependencyTimeout
 
@@ -74,7 +74,7 @@ def test_setting_and_count_of_a_group_set_decide_if_its_dependents_start(setting
     both = GroupSetSpec(id="s", name="s", groups=("a", "b"), startup_delay_s=0)
     cluster.put(keys.SPEC_SET + "s", replace(both, startup_setting=setting, startup_count=count))
     to_start("g", cluster, depends_on=(("s",),))
-    cluster.fact("a")
+    cluster.status("a")
     assert (waits(cluster) is None) is ready
 
 
@@ -104,7 +104,7 @@ def test_group_waits_until_a_global_group_set_is_ready() -> None:
     to_start("g", cluster)
     assert code(waits(cluster, "a")) == ""
     assert code(waits(cluster)) == "waits_for_global_set"
-    cluster.fact("a")
+    cluster.status("a")
     assert waits(cluster) is None
 
 
@@ -126,12 +126,12 @@ def test_group_waits_for_a_failed_resource_of_its_provider_only_if_it_is_critica
     to_start("p", cluster)
     cluster.resource("extra", "p", critical=critical)
     to_start("g", cluster, depends_on=(("p",),))
-    cluster.fact("p")
+    cluster.status("p")
     now = cluster.view.assignments["p"].record
-    known = cluster.view.fact(now)
+    known = cluster.view.group_status(now)
     assert known is not None
-    gone = {**known.resources, "extra": ResourceFact(state="failed", exhausted=True)}
-    cluster.put(keys.fact_group(now.owner, "p"), replace(known, resources=gone))
+    gone = {**known.resources, "extra": ResourceStatus(state="failed", exhausted=True)}
+    cluster.put(keys.status_group(now.owner, "p"), replace(known, resources=gone))
     assert code(waits(cluster)) == waited
 
 
@@ -152,9 +152,9 @@ def test_core_group_never_waits_and_no_group_waits_for_it() -> None:
     cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", start_limit=1))
     to_start(CORE_GROUP, cluster, priority=4000)
     to_start("g", cluster, priority=2000)
-    cluster.fact(CORE_GROUP, states="starting")
+    cluster.status(CORE_GROUP, states="starting")
     assert waits(cluster) is None
-    cluster.fact("g", states="starting")
+    cluster.status("g", states="starting")
     to_start("other", cluster, priority=2000)
     assert code(waits(cluster, "other")) == "start_limit"
     assert waits(cluster, CORE_GROUP) is None
@@ -173,7 +173,7 @@ def test_wait_keeps_its_length_if_the_clock_of_the_owner_is_an_hour_behind(spec:
     cluster, met = Cluster(2), FutureTimes()
     to_start("slow", cluster, 4600.0)
     to_start("ready", cluster, 4600.0)
-    cluster.fact("ready", changed_at_s=4599.0)
+    cluster.status("ready", changed_at_s=4599.0)
     cluster.put(
         keys.SPEC_SET + "s", GroupSetSpec(id="s", name="s", groups=("ready",), startup_setting=2, startup_delay_s=20)
     )

@@ -50,8 +50,8 @@ class Anycast:
 
     def announcing(self) -> list[int]:
         self.stage.settle()
-        facts = {node: self.view.facts[node, f"dns@{node}"].record for node in sorted(self.view.authority.up())}
-        return [node for node, fact in facts.items() if fact.resources[f"address@{node}"].state == "online"]
+        statuses = {node: self.view.facts[node, f"dns@{node}"].record for node in sorted(self.view.authority.up())}
+        return [node for node, status in statuses.items() if status.resources[f"address@{node}"].state == "online"]
 
     def missing(self) -> list[str]:
         return [one.why for one in describe_copies(self.view, self.view.groups["dns"].record).nodes if one.is_missing]

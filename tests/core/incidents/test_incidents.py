@@ -15,11 +15,11 @@ from quorate.core.incidents.timeline import STAYS_S
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.incident import Incident, incident_sort_key
-from quorate.model.lapses import LapsesFact, Resumption
+from quorate.model.lapses import LapsesStatus, Resumption
 from quorate.model.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.records import Change, Position
-from quorate.model.resources.workload import GroupFact, Move, Reason, ResourceFact, ResourceSpec
+from quorate.model.resources.workload import GroupStatus, Move, Reason, ResourceSpec, ResourceStatus
 
 GIVES_UP = Reason(code="resource_failed_for_good", subject="r")
 WALL_S = 1_800_000_000.0
@@ -36,7 +36,7 @@ class Watched:
             self.cluster.group(group, **spec)  # type: ignore[arg-type]
             self.cluster.resource("r" if group == "g" else f"r-{group}", group)
             self.cluster.assigned(owner, group)
-            self.cluster.fact(group)
+            self.cluster.status(group)
         self.book = IncidentRecorder()
         self.see(0.0, None)
 
@@ -58,10 +58,10 @@ class Watched:
         self.cluster.carry_out(group)
         self.see(at_s, [keys.ASSIGNMENT + group])
 
-    def said(self, group: str, at_s: float, **fact: object) -> None:
-        self.cluster.fact(group, **fact)  # type: ignore[arg-type]
+    def said(self, group: str, at_s: float, **status: object) -> None:
+        self.cluster.status(group, **status)  # type: ignore[arg-type]
         owner = self.cluster.view.assignments[group].record.owner
-        self.see(at_s, [keys.fact_group(owner, group)])
+        self.see(at_s, [keys.status_group(owner, group)])
 
     def one(self) -> Incident:
         """Return the only incident that has ended."""
@@ -133,8 +133,8 @@ def test_silence_is_recorded_once_although_nodes_see_the_reports_in_another_orde
     other.update(cluster.view, None, 0.0, WALL_S)
     for node in (3, 2, 1):
         resumption = Resumption(at_s=WALL_S, ago_ms=500, suspended_ms=4000, since_heard_ms=5400, silent_ms=5300)
-        cluster.put(keys.fact(node, "lapses"), LapsesFact(resumption=resumption))
-        seen.see(20.0, [keys.fact(node, "lapses")])
+        cluster.put(keys.status(node, "lapses"), LapsesStatus(resumption=resumption))
+        seen.see(20.0, [keys.status(node, "lapses")])
     other.update(cluster.view, None, 20.0, WALL_S + 20.0)
     assert len(other.ended.keys() - {seen.one().id}) == 1
     cluster.put(keys.INCIDENT + seen.one().id, seen.one())
@@ -154,8 +154,8 @@ def test_silence_that_outlasts_the_limits_of_all_groups_is_not_a_failure_of_node
     seen.said("g", 80.2)
     for node in (1, 2, 3):
         back = Resumption(at_s=WALL_S, ago_ms=500, suspended_ms=70_000, silent_ms=71_000, is_new_incarnation=True)
-        cluster.put(keys.fact(node, "lapses"), LapsesFact(resumption=replace(back, killed=("g",) * (node == 2))))
-        seen.see(80.5, [keys.fact(node, "lapses")])
+        cluster.put(keys.status(node, "lapses"), LapsesStatus(resumption=replace(back, killed=("g",) * (node == 2))))
+        seen.see(80.5, [keys.status(node, "lapses")])
     assert seen.one().sentence.startswith("all networks were down for 71.0 s; group g is online on node ")
     assert (60_000, "n2", "kills group g: it was suspended for 60 s, which is its suspend_limit_s") in told(seen.one())
 
@@ -166,8 +166,8 @@ def test_suspicions_that_reach_the_database_late_belong_to_the_suspension_of_the
     for node in (1, 3):
         seen.suspected(node, 18.0, silent_ms=300)
     back = Resumption(at_s=WALL_S, ago_ms=500, suspended_ms=6600, frozen=("g",))
-    seen.cluster.put(keys.fact(2, "lapses"), LapsesFact(resumption=back))
-    seen.see(18.5, [keys.fact(2, "lapses")])
+    seen.cluster.put(keys.status(2, "lapses"), LapsesStatus(resumption=back))
+    seen.see(18.5, [keys.status(2, "lapses")])
     for node in (1, 3):
         seen.down(node, 19.7)
     assert seen.one().sentence == "nodes n1 and n3 failed together; 1 group was suspended, none was restarted"
@@ -322,17 +322,17 @@ def test_late_retry_that_fails_is_no_new_incident() -> None:
     seen.said("g", 31.0, states="starting")
     place = (seen.cluster.view.assignments["g"].record.owner, "g")
     known = seen.cluster.view.facts[place]
-    failed = {own: ResourceFact(state="failed", retries=1) for own in known.record.resources}
+    failed = {own: ResourceStatus(state="failed", retries=1) for own in known.record.resources}
     seen.cluster.view.facts[place] = Known(
         replace(known.record, resources=failed, gives_up=GIVES_UP), known.revision + 1
     )
-    seen.see(32.0, [keys.fact_group(*place)])
+    seen.see(32.0, [keys.status_group(*place)])
     assert (seen.book.under_way, len(seen.book.ended)) == (False, 1)
 
 
 def test_failure_from_before_the_observer_started_is_not_an_incident() -> None:
     seen = Watched(nodes=2, failover_threshold=0)
-    seen.cluster.fact("g", states="failed", gives_up=GIVES_UP)
+    seen.cluster.status("g", states="failed", gives_up=GIVES_UP)
     seen.book = IncidentRecorder()
     seen.see(1.0, None)
     seen.said("g", 2.0, states="failed", gives_up=GIVES_UP)
@@ -342,11 +342,11 @@ def test_failure_from_before_the_observer_started_is_not_an_incident() -> None:
 def test_groups_that_fail_in_one_transaction_are_separate_incidents() -> None:
     seen = Watched(groups=2, nodes=2, failover_threshold=0)
     for group in seen.groups:
-        seen.cluster.fact(group, states="failed", gives_up=GIVES_UP)
+        seen.cluster.status(group, states="failed", gives_up=GIVES_UP)
     both = max(known.revision for known in seen.cluster.view.facts.values())
     for place, known in seen.cluster.view.facts.items():
         seen.cluster.view.facts[place] = Known(known.record, both)
-    changed = [keys.fact_group(2, group) for group in seen.groups]
+    changed = [keys.status_group(2, group) for group in seen.groups]
     seen.see(1.0, changed)
     seen.see(1.0 + STAYS_S, [])
     assert list(seen.book.ended) == [str(both), f"{both}.2"]
@@ -373,8 +373,8 @@ def test_incident_includes_a_preempted_group_and_ignores_a_short_hold() -> None:
     cluster.group("low", priority=1000, demand={"memory": 6})
     cluster.resource("low-r", "low")
     cluster.assigned(1, "low")
-    cluster.fact("low")
-    seen.see(0.5, [keys.ASSIGNMENT + "low", keys.fact_group(1, "low")])
+    cluster.status("low")
+    seen.see(0.5, [keys.ASSIGNMENT + "low", keys.status_group(1, "low")])
     seen.down(2, 1.0)
     for decision in cluster.decision_result("g").decisions:
         cluster.put(keys.ASSIGNMENT + decision.assignment.group, decision.assignment)
@@ -447,10 +447,10 @@ def test_failure_of_a_resource_that_is_not_critical_is_not_an_incident() -> None
     seen = Watched()
     seen.cluster.resource("extra", "g", critical=False)
     now = seen.cluster.view.assignments["g"].record
-    gone = {"r": ResourceFact(state="online"), "extra": ResourceFact(state="failed", exhausted=True)}
-    fact = GroupFact(group="g", incarnation=now.incarnation, number=now.number, resources=gone)
-    seen.cluster.put(keys.fact_group(2, "g"), fact)
-    seen.see(1.0, [keys.fact_group(2, "g")])
+    gone = {"r": ResourceStatus(state="online"), "extra": ResourceStatus(state="failed", exhausted=True)}
+    status = GroupStatus(group="g", incarnation=now.incarnation, number=now.number, resources=gone)
+    seen.cluster.put(keys.status_group(2, "g"), status)
+    seen.see(1.0, [keys.status_group(2, "g")])
     seen.see(100.0, [])
     assert not seen.book.under_way
     assert not seen.book.ended

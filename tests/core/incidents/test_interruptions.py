@@ -21,7 +21,7 @@ def watched() -> tuple[Cluster, InterruptionRecorder]:
         cluster.group(group)
         cluster.resource(f"{group}-r", group)
         cluster.assigned(node, group)
-        cluster.fact(group, changed_at_s=8.0)
+        cluster.status(group, changed_at_s=8.0)
     recorder.update(cluster.view, None, 10.0)
     return cluster, recorder
 
@@ -35,8 +35,8 @@ def test_lost_node_interrupts_only_its_own_groups_until_they_work_again() -> Non
     cluster.carry_out("h")
     recorder.update(cluster.view, [keys.ASSIGNMENT + "h"], 21.0)
     assert recorder.open == {"h": lost}
-    cluster.fact("h")
-    recorder.update(cluster.view, [keys.fact_group(cluster.view.assignments["h"].record.owner, "h")], 22.0)
+    cluster.status("h")
+    recorder.update(cluster.view, [keys.status_group(cluster.view.assignments["h"].record.owner, "h")], 22.0)
     assert (recorder.open, recorder.ended) == ({}, [EndedInterruption("h", lost, 22.0)])
 
 
@@ -49,8 +49,8 @@ def test_new_resource_interrupts_its_group_until_it_is_online() -> None:
 
 def test_maintenance_of_the_cluster_ends_the_counted_interruption_of_a_group() -> None:
     cluster, recorder = watched()
-    cluster.fact(states="failed")
-    recorder.update(cluster.view, [keys.fact_group(1, "g")], 20.0)
+    cluster.status(states="failed")
+    recorder.update(cluster.view, [keys.status_group(1, "g")], 20.0)
     cluster.put(keys.INTENT_CLUSTER, ClusterIntent(maintenance=Maintenance(author="ann")))
     recorder.update(cluster.view, [keys.INTENT_CLUSTER], 30.0)
     assert recorder.ended == [EndedInterruption("g", Interruption(since_s=20.0, cause="resource_failure"), 30.0)]
@@ -59,8 +59,8 @@ def test_maintenance_of_the_cluster_ends_the_counted_interruption_of_a_group() -
 
 def test_interruption_of_a_deleted_group_is_forgotten() -> None:
     cluster, recorder = watched()
-    cluster.fact(states="failed")
-    recorder.update(cluster.view, [keys.fact_group(1, "g")], 20.0)
+    cluster.status(states="failed")
+    recorder.update(cluster.view, [keys.status_group(1, "g")], 20.0)
     cluster.view.apply(Position(1, 999), [Change(keys.SPEC_GROUP + "g", None, 999)])
     recorder.update(cluster.view, [keys.SPEC_GROUP + "g"], 30.0)
     assert (recorder.open, recorder.ended) == ({}, [])
@@ -68,7 +68,7 @@ def test_interruption_of_a_deleted_group_is_forgotten() -> None:
 
 def test_interruption_that_began_before_this_node_watched_counts_from_its_start() -> None:
     cluster, recorder = watched()
-    cluster.fact("h", states="failed")
+    cluster.status("h", states="failed")
     recorder.update(cluster.view, None, 20.0)
     for group in ("g", "h"):
         recorder.begin_earlier(cluster.view, group, EARLIER)

@@ -21,7 +21,7 @@ class Watched:
             self.cluster.group(group)
             self.cluster.resource(f"r-{group}", group)
             self.cluster.assigned(1, group)
-            self.cluster.fact(group)
+            self.cluster.status(group)
         self.recorder.update(self.cluster.view, None, 0.0)
 
     def see(self, at_s: float, *changed: str) -> None:
@@ -43,13 +43,13 @@ class Watched:
         """Let the coordinator and the owners move the group."""
         self.cluster.carry_out(group)
         self.see(began_s, keys.ASSIGNMENT + group)
-        self.cluster.fact(group, states="offline", stopped=True)
-        self.see(began_s + took_s / 2, keys.fact_group(1, group))
+        self.cluster.status(group, states="offline", stopped=True)
+        self.see(began_s + took_s / 2, keys.status_group(1, group))
         self.cluster.carry_out(group)
         self.see(began_s + took_s / 2, keys.ASSIGNMENT + group)
-        self.cluster.fact(group)
+        self.cluster.status(group)
         owner = self.cluster.view.assignments[group].record.owner
-        self.see(began_s + took_s, keys.fact_group(owner, group))
+        self.see(began_s + took_s, keys.status_group(owner, group))
 
     def ended(self, at_s: float) -> dict[int, PlannedMoves]:
         """Return the records that can be written at this time."""

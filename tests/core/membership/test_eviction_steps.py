@@ -25,7 +25,7 @@ from quorate.model import keys
 from quorate.model.base import decode, encode
 from quorate.model.membership import JoinRequest
 from quorate.model.nodes import EvictedNode, Eviction, NodeIntent, NodeSpec
-from quorate.model.quorum.configuration import QuorumFact, QuorumSpec
+from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
 from quorate.model.records import Change, Delete, Position, Put, Unchanged
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
 from quorate.model.shared_keys import KeyChange
@@ -125,14 +125,14 @@ def test_every_step_of_an_eviction_fits_into_a_transaction_in_a_large_cluster(gr
         cluster.put(
             keys.SPEC_GROUP + name, GroupSpec(id=name, name=name, preferred_owners=(3, 1), description=description)
         )
-    facts = [keys.fact_group(3, group) for group in cluster.view.groups]
-    while isinstance(made := next_eviction_step(cluster.view, 3, None, facts, AT, 1000.0), Commit):
+    statuses = [keys.status_group(3, group) for group in cluster.view.groups]
+    while isinstance(made := next_eviction_step(cluster.view, 3, None, statuses, AT, 1000.0), Commit):
         assert max(len(made.writes), len(made.guards)) <= MAX_TXN_OPS
         assert sum(len(write.value) for write in made.writes if isinstance(write, Put)) < MAX_REQUEST_BYTES
         apply(cluster, made)
-        facts = sorted({*facts} - {write.key for write in made.writes})
+        statuses = sorted({*statuses} - {write.key for write in made.writes})
     assert 3 not in cluster.view.nodes
-    assert not facts
+    assert not statuses
     assert {known.record.preferred_owners for known in cluster.view.groups.values()} == {(1,)}
 
 
@@ -212,10 +212,10 @@ def test_one_of_two_nodes_can_be_evicted_only_if_the_light_witness_lets_the_othe
     cluster.put(keys.SPEC_QUORUM, QuorumSpec(model="light_witness", kind="share", path="/srv"))
     for node in (1, 2):
         incarnation = cluster.view.authority.members[node].record.incarnation
-        fact = QuorumFact(
+        status = QuorumStatus(
             incarnation=incarnation, reached=True, record_opened=opened, problem="" if opened else "older"
         )
-        cluster.put(keys.fact(node, "quorum"), fact)
+        cluster.put(keys.status(node, "quorum"), status)
     assert (vote_obstacle(cluster.view, 2) == "") is allowed
 
 

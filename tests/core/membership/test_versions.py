@@ -33,7 +33,7 @@ def made(*software: tuple[int, int], level: int = 1) -> Cluster:
     )
     cluster.member(len(software) + 1, up=False)
     for node, (release, lowest) in enumerate(software, 1):
-        cluster.put(keys.fact(node, "software"), runs(release, lowest))
+        cluster.put(keys.status(node, "software"), runs(release, lowest))
     return cluster
 
 

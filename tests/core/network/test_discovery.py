@@ -13,7 +13,7 @@ from in_memory.small_views import Cluster
 from quorate.core.network.discovery import Findings, discover, metrics, networks_without_heartbeats, reportable
 from quorate.model import keys
 from quorate.model.nodes import ClusterSpec, NodeSpec
-from quorate.model.topology import AdapterFact, AdaptersFact, NetworkSpec
+from quorate.model.topology import AdaptersStatus, AdapterStatus, NetworkSpec
 
 CLUSTER = "3b6bb8b8-0000-4000-8000-000000000001"
 
@@ -28,8 +28,8 @@ def cluster(nodes: int = 3, **spec: object) -> Cluster:
 
 def report(cluster: Cluster, node: int, **cards: str) -> None:
     """Report network interfaces by name, each with its addresses separated by spaces."""
-    adapters = tuple(AdapterFact(name=name, addresses=tuple(text.split())) for name, text in cards.items())
-    cluster.put(keys.fact(node, "adapters"), AdaptersFact(node=node, incarnation=f"{node}.a", adapters=adapters))
+    adapters = tuple(AdapterStatus(name=name, addresses=tuple(text.split())) for name, text in cards.items())
+    cluster.put(keys.status(node, "adapters"), AdaptersStatus(node=node, incarnation=f"{node}.a", adapters=adapters))
 
 
 def adopt(cluster: Cluster) -> Findings:
@@ -143,9 +143,9 @@ def test_addresses_that_do_not_belong_to_a_network_of_nodes_are_not_reported() -
     made.group("g")
     made.resource("ip", "g", properties={"address": "10.77.9.100", "prefix_length": 24})
     cards = [
-        AdapterFact(name="eth1", addresses=("10.77.9.1/24", "10.77.9.100/24", "fe80::1/64", "fd00:9::7/128")),
-        AdapterFact(name="eth0", addresses=("10.77.1.1/24",)),
-        AdapterFact(name="dummy0", addresses=("100.64.9.1/32", "169.254.3.4/16")),
+        AdapterStatus(name="eth1", addresses=("10.77.9.1/24", "10.77.9.100/24", "fe80::1/64", "fd00:9::7/128")),
+        AdapterStatus(name="eth0", addresses=("10.77.1.1/24",)),
+        AdapterStatus(name="dummy0", addresses=("100.64.9.1/32", "169.254.3.4/16")),
     ]
     kept = reportable(made.view, cards)
     assert {card.name: card.addresses for card in kept} == {"eth0": ("10.77.1.1/24",), "eth1": ("10.77.9.1/24",)}

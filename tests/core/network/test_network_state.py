@@ -13,8 +13,8 @@ from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.nodes import NodeSpec
 from quorate.model.records import Put
-from quorate.model.topology import AdapterFact, AdaptersFact, NetworkSpec, PathsFact
-from quorate.node.service.decisions.node_facts import paths_fact
+from quorate.model.topology import AdaptersStatus, AdapterStatus, NetworkSpec, PathsStatus
+from quorate.node.service.decisions.node_facts import report_paths
 
 NETWORK = NetworkSpec(id="net", name="a", prefixes=("10.77.1.0/24",))
 
@@ -30,11 +30,11 @@ def cluster(rows: str, *, down: str = "", no_link: str = "", role: str = "both")
     made.put(keys.SPEC_NETWORK + "net", network)
     for node, word in enumerate(words, start=1):
         made.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", addresses={"a": f"10.77.1.{node}"}))
-        card = AdapterFact(name="eth0", has_link=str(node) not in no_link, addresses=(f"10.77.1.{node}/24",))
-        made.put(keys.fact(node, "adapters"), AdaptersFact(node=node, incarnation=f"{node}.a", adapters=(card,)))
+        card = AdapterStatus(name="eth0", has_link=str(node) not in no_link, addresses=(f"10.77.1.{node}/24",))
+        made.put(keys.status(node, "adapters"), AdaptersStatus(node=node, incarnation=f"{node}.a", adapters=(card,)))
         if word != "?":
             heard = tuple(int(digit) for digit in word if digit.isdigit())
-            made.put(keys.fact(node, "paths"), paths_report(node, {"net": heard}, len(words)))
+            made.put(keys.status(node, "paths"), paths_report(node, {"net": heard}, len(words)))
         made.member(node, up=str(node) not in down)
     return network_status(made.view, network)
 
@@ -90,7 +90,7 @@ def test_reports_of_a_previous_incarnation_do_not_change_the_state_of_a_network(
     made.put(keys.SPEC_NETWORK + "net", NETWORK)
     for node in (1, 2):
         made.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", addresses={"a": f"10.77.1.{node}"}))
-        made.put(keys.fact(node, "paths"), paths_report(node, {"net": ()}, 2))
+        made.put(keys.status(node, "paths"), paths_report(node, {"net": ()}, 2))
     assert words(network_status(made.view, NETWORK)) == "down failed failed"
     made.member(1, incarnation_id="b")
     made.member(2, incarnation_id="b")
@@ -107,11 +107,11 @@ def test_report_from_before_the_return_of_a_node_does_not_partition_the_network(
     def report_without_node_3() -> None:
         for node in (1, 2):
             paths = [PathState(other, "a", other != 3, 0, 0, 0, 0) for other in (1, 2, 3) if other != node]
-            request = paths_fact(made.view, node, paths, frozenset(), ())
+            request = report_paths(made.view, node, paths, frozenset(), ())
             assert request is not None
             (write,) = request.writes
             assert isinstance(write, Put)
-            made.put(write.key, decode(write.value, PathsFact, write.key))
+            made.put(write.key, decode(write.value, PathsStatus, write.key))
 
     made.member(3, up=False)
     report_without_node_3()

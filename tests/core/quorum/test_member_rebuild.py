@@ -9,7 +9,7 @@ from quorate.core.network.discovery import is_other_machine
 from quorate.core.quorum.member_rebuild import OTHER_MACHINE_S, rebuild_obstacle
 from quorate.model import keys
 from quorate.model.nodes import NodeSpec
-from quorate.model.topology import AdapterFact, AdaptersFact, PathsFact
+from quorate.model.topology import AdaptersStatus, AdapterStatus, PathsStatus
 
 NOW_S = 5000.0
 
@@ -20,7 +20,7 @@ def cluster() -> Cluster:
     made = Cluster(3)
     for node in (1, 2, 3):
         made.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", votes=1))
-    made.put(keys.fact(3, "adapters"), AdaptersFact(node=3, incarnation="3.a"))
+    made.put(keys.status(3, "adapters"), AdaptersStatus(node=3, incarnation="3.a"))
     return made
 
 
@@ -39,14 +39,14 @@ def test_copy_of_a_machine_does_not_rebuild_the_database_member_of_the_original(
 
 
 def test_database_member_is_not_rebuilt_while_two_machines_claim_its_node(cluster: Cluster) -> None:
-    cluster.put(keys.fact(1, "paths"), PathsFact(node=1, incarnation="1.a", duplicate_nodes=(3,)))
+    cluster.put(keys.status(1, "paths"), PathsStatus(node=1, incarnation="1.a", duplicate_nodes=(3,)))
     assert violation(cluster) == "two machines use the identity of this node"
 
 
 def test_member_is_not_rebuilt_within_a_minute_after_another_machine_became_its_node(cluster: Cluster) -> None:
     for ago_s, allowed in ((1.0, False), (OTHER_MACHINE_S - 1.0, False), (OTHER_MACHINE_S, True)):
-        fact = AdaptersFact(node=3, incarnation="3.a", other_machine_at_s=NOW_S - ago_s)
-        cluster.put(keys.fact(3, "adapters"), fact)
+        status = AdaptersStatus(node=3, incarnation="3.a", other_machine_at_s=NOW_S - ago_s)
+        cluster.put(keys.status(3, "adapters"), status)
         assert (violation(cluster) == "") == allowed
 
 
@@ -56,8 +56,8 @@ def test_database_member_is_not_rebuilt_before_its_node_has_reported_its_interfa
 
 
 def test_a_machine_without_any_of_the_previous_interfaces_is_another_machine() -> None:
-    def cards(*hardware: str) -> list[AdapterFact]:
-        return [AdapterFact(name=f"eth{number}", hardware_address=one) for number, one in enumerate(hardware)]
+    def cards(*hardware: str) -> list[AdapterStatus]:
+        return [AdapterStatus(name=f"eth{number}", hardware_address=one) for number, one in enumerate(hardware)]
 
     assert is_other_machine(cards("a", "b"), cards("c"))
     assert not is_other_machine(cards("a", "b"), cards("c", "b")), "one card was replaced"

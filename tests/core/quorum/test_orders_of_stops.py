@@ -22,7 +22,7 @@ from quorate.core.quorum.recovery import way_to_force
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.nodes import ClusterSpec, NodeSpec
-from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumFact, QuorumSpec
+from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumSpec, QuorumStatus
 from quorate.model.quorum.light_witness import BOTH, next_record
 from quorate.model.quorum.member_log import MemberLog
 from quorate.node.config.identity import Identity, Replica
@@ -92,7 +92,8 @@ def voters_after_stop(state: State, node: int) -> frozenset[int]:
     made.put(keys.SPEC_QUORUM, state.quorum)
     has_witness = WITNESS in state.running
     made.put(
-        keys.fact(node, "quorum"), QuorumFact(incarnation=f"{node}.a", controls_storage=has_witness, runs=has_witness)
+        keys.status(node, "quorum"),
+        QuorumStatus(incarnation=f"{node}.a", controls_storage=has_witness, runs=has_witness),
     )
     while True:
         for spec in state.specs(voters):

@@ -10,12 +10,12 @@ from quorate.core.quorum.light_witness_view import has_head_start
 from quorate.core.quorum.outlook import storage_problem
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.quorum.configuration import QuorumFact, QuorumSpec, StorageKind
+from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus, StorageKind
 from quorate.model.quorum.light_witness import BOTH, LightRecord
 
-HOLDS = QuorumFact(incarnation="1.a", controls_storage=True, runs=True, seen_holder=1)
-SEES = QuorumFact(incarnation="2.a", seen_holder=1)
-RUNS = QuorumFact(incarnation="1.a", runs=True)
+HOLDS = QuorumStatus(incarnation="1.a", controls_storage=True, runs=True, seen_holder=1)
+SEES = QuorumStatus(incarnation="2.a", seen_holder=1)
+RUNS = QuorumStatus(incarnation="1.a", runs=True)
 UNREACHED = replace(SEES, reached=False, problem="timed out")
 
 
@@ -41,12 +41,12 @@ UNREACHED = replace(SEES, reached=False, problem="timed out")
     ],
 )
 def test_problem_of_the_storage_follows_from_the_reports_of_all_nodes(
-    kind: StorageKind, first: QuorumFact, second: QuorumFact, problem: str
+    kind: StorageKind, first: QuorumStatus, second: QuorumStatus, problem: str
 ) -> None:
     cluster = Cluster(2)
     cluster.put(keys.SPEC_QUORUM, QuorumSpec(kind=kind, path="somewhere"))
-    cluster.put(keys.fact(1, "quorum"), first)
-    cluster.put(keys.fact(2, "quorum"), second)
+    cluster.put(keys.status(1, "quorum"), first)
+    cluster.put(keys.status(2, "quorum"), second)
     assert storage_problem(cluster.view) == problem
 
 

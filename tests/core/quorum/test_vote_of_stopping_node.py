@@ -8,7 +8,7 @@ from in_memory.small_views import Cluster
 from quorate.core.quorum.vote_of_stopping_node import gives_up_vote_when_stopping
 from quorate.model import keys
 from quorate.model.nodes import NodeSpec
-from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumFact, QuorumSpec
+from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumSpec, QuorumStatus
 
 
 def voting(count: int, *, down: tuple[int, ...] = (), stopping: tuple[int, ...] = ()) -> Cluster:
@@ -68,7 +68,9 @@ def test_two_stopping_nodes_do_not_leave_the_database_to_their_witness_host() ->
     """Both had given up their votes, and neither could read the database after its start."""
     two = voting(2, stopping=(1, 2), down=(1,))
     two.put(keys.SPEC_QUORUM, QuorumSpec(model="node_and_disk_majority", kind="witness", path="w:7422", votes=1))
-    two.put(keys.fact(2, "quorum"), QuorumFact(incarnation=two.view.authority.up()[2].record.incarnation, runs=True))
+    two.put(
+        keys.status(2, "quorum"), QuorumStatus(incarnation=two.view.authority.up()[2].record.incarnation, runs=True)
+    )
     assert two.view.voters_up() == {2, QUORUM_VOTER}
 
     assert not any(gives_up_vote_when_stopping(two.view, node) for node in (1, 2))

@@ -14,7 +14,7 @@ from quorate.core.replication.durability import Policy
 from quorate.model.resources.replication import (
     DurabilityRecord,
     Position,
-    ReplicaFact,
+    ReplicaStatus,
     ReplicationRecord,
     Setting,
 )
@@ -36,16 +36,16 @@ def record(*durability: DurabilityRecord) -> ReplicationRecord:
 
 def test_survivors_with_equal_reports_before_the_end_are_asked_again() -> None:
     """The last reports say that B and C are equal. A then sends changes to B alone and dies."""
-    facts = {
-        B: ReplicaFact(incarnation="b", number=5, data="data", position=at(3, 150), complete=True),
-        C: ReplicaFact(incarnation="c", number=4, data="data", position=at(3, 100), complete=True),
+    statuses = {
+        B: ReplicaStatus(incarnation="b", number=5, data="data", position=at(3, 150), complete=True),
+        C: ReplicaStatus(incarnation="c", number=4, data="data", position=at(3, 100), complete=True),
     }
     durability = record(any_one_of(A, B, C))
-    assert missing_answers(durability, answers(facts, durability, 5)) == (
+    assert missing_answers(durability, answers(statuses, durability, 5)) == (
         MissingAnswers(primary=A, nodes=(C,), needed=1),
     )
-    facts[C] = ReplicaFact(incarnation="c", number=5, data="data", position=at(3, 100), complete=True)
-    assert newest(answers(facts, durability, 5), (C,)) == B
+    statuses[C] = ReplicaStatus(incarnation="c", number=5, data="data", position=at(3, 100), complete=True)
+    assert newest(answers(statuses, durability, 5), (C,)) == B
 
 
 def test_one_healthy_replica_is_not_enough_if_the_others_may_have_more() -> None:
@@ -78,8 +78,10 @@ def test_preferred_node_wins_between_equals_only() -> None:
 
 def test_replica_that_has_less_than_it_reported_does_not_count() -> None:
     """The disk of B was put back to an older copy."""
-    fact = ReplicaFact(incarnation="b", number=5, data="data", position=at(3, 80), highest=at(3, 100), complete=True)
-    assert answers({B: fact}, record(any_one_of(A, B)), 5) == {}
+    status = ReplicaStatus(
+        incarnation="b", number=5, data="data", position=at(3, 80), highest=at(3, 100), complete=True
+    )
+    assert answers({B: status}, record(any_one_of(A, B)), 5) == {}
 
 
 def test_replica_whose_changes_were_given_up_is_not_chosen_for_its_generation() -> None:

@@ -11,7 +11,7 @@ from in_memory.node_in_memory import NodeInMemory
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
-from quorate.model.resources.workload import ResourceFact, ResourceState
+from quorate.model.resources.workload import ResourceState, ResourceStatus
 
 ERROR: Final = "the program exited with status 1"
 LOG: Final = ("reading /etc/site.conf", "line 12: unknown option <listne>", "giving up")
@@ -20,9 +20,9 @@ LOG: Final = ("reading /etc/site.conf", "line 12: unknown option <listne>", "giv
 async def _report(world: NodeInMemory, state: ResourceState, detail: str) -> None:
     group = world.group_id("web")
     site = next(one for one in world.view.resources_of[group].values() if one.name == "site")
-    fact = ResourceFact(state=state, detail=detail, last_failure=detail, exhausted=True, restarts=3, failures=4)
+    status = ResourceStatus(state=state, detail=detail, last_failure=detail, exhausted=True, restarts=3, failures=4)
     known = world.view.facts[1, group].record
-    await world.put((keys.fact_group(1, group), replace(known, resources={**known.resources, site.id: fact})))
+    await world.put((keys.status_group(1, group), replace(known, resources={**known.resources, site.id: status})))
     directory = world.signer._file_paths.log
     directory.mkdir(parents=True, exist_ok=True)
     lines = ({"timestamp": world.wall_time(), "level": "info", "resource": site.id, "text": text} for text in LOG)

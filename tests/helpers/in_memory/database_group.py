@@ -13,7 +13,7 @@ from quorate.model.base import replace
 from quorate.model.resources.replication import (
     DurabilityRecord,
     ReplicaDetails,
-    ReplicaFact,
+    ReplicaStatus,
     ReplicationRecord,
     Setting,
 )
@@ -51,8 +51,8 @@ class DatabaseGroup:
     async def reports(self, node: int, **fields: Any) -> None:
         """Change these fields in the report of a replica."""
         known = self.world.view.replicas.get(self.spec.id, {}).get(node)
-        fact = known.record if known is not None else ReplicaFact(incarnation=f"{node}.a", data="d", complete=True)
-        await self.world.put((keys.fact_replica(node, self.spec.id), replace(fact, **fields)))
+        status = known.record if known is not None else ReplicaStatus(incarnation=f"{node}.a", data="d", complete=True)
+        await self.world.put((keys.status_replica(node, self.spec.id), replace(status, **fields)))
 
     async def details(self, node: int, **fields: Any) -> None:
         """Let a replica report these details, and no others."""

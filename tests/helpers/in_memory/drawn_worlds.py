@@ -23,11 +23,11 @@ from quorate.model.nodes import ClusterSpec, NodeIntent, NodeSpec
 from quorate.model.records import Change, Position, Put
 from quorate.model.resources.workload import (
     Assignment,
-    GroupFact,
+    GroupStatus,
     Move,
     Reason,
-    ResourceFact,
     ResourceState,
+    ResourceStatus,
     SeparationLevel,
     should_be_online,
 )
@@ -239,9 +239,9 @@ def remove_stopping_nodes(cluster: Cluster, history: list[Event]) -> bool:
     for node in stopping_nodes:
         incarnation_id = view.authority.members[node].record.incarnation
         for group, known in sorted(view.assignments.items()):
-            fact = view.fact(known.record) if known.record.owner == node else None
-            if fact is not None and view.owner_is_up(known.record) and group in view.groups:
-                up = tuple(sorted(r for r, f in fact.resources.items() if f.state == "online"))
+            status = view.group_status(known.record) if known.record.owner == node else None
+            if status is not None and view.owner_is_up(known.record) and group in view.groups:
+                up = tuple(sorted(r for r, f in status.resources.items() if f.state == "online"))
                 history += [Event(group, "stop", node, node, up)] if up else []
         cluster.put(
             keys.member(node), MemberRecord(node=node, state="down", incarnation=incarnation_id, proof="released")
@@ -264,7 +264,7 @@ def run_owners(cluster: Cluster, chance: random.Random | None = None) -> list[Ev
             continue
         if chance is not None and chance.random() < 0.5:
             continue
-        previous = view.fact(now)
+        previous = view.group_status(now)
         last = view.facts.get((now.owner, group))
         same_incarnation = last is not None and last.record.incarnation == now.incarnation
         ran = (
@@ -277,23 +277,23 @@ def run_owners(cluster: Cluster, chance: random.Random | None = None) -> list[Ev
             may_continue = was == "online" or not paused
             run = now.phase == "run" and should_be_online(spec, intent) and may_continue
             states[resource] = "online" if run else "offline"
-        fact = GroupFact(
+        status = GroupStatus(
             group=group,
             incarnation=now.incarnation,
             number=now.number,
-            resources={r: ResourceFact(state=s) for r, s in states.items()},
+            resources={r: ResourceStatus(state=s) for r, s in states.items()},
             stopped=now.phase != "run",
             intent=view.intents[group].revision,
             clear_failures=intent.clear_failures,
         )
-        if fact == previous:
+        if status == previous:
             continue
         runs = {r for r, state in states.items() if state == "online"}
         if ran - runs:
             found.append(Event(group, "stop", now.owner, now.owner, tuple(sorted(ran - runs))))
         if runs - ran:
             found.append(Event(group, "start", now.owner, now.owner, tuple(sorted(runs - ran))))
-        cluster.put(keys.fact_group(now.owner, group), fact)
+        cluster.put(keys.status_group(now.owner, group), status)
     return found
 
 
@@ -326,9 +326,9 @@ def planned_writes(world: World, cluster: Cluster) -> list[tuple[str, Value | No
             name = f"{group}a"
             return [(keys.SPEC_RESOURCE + name, replace(view.resources[name].record, possible_owners=(world.node,)))]
         case "delete":
-            facts = [keys.fact_group(node, of) for node, of in view.facts if of == group]
+            statuses = [keys.status_group(node, of) for node, of in view.facts if of == group]
             deleted_keys = (keys.SPEC_RESOURCE + f"{group}a", keys.SPEC_RESOURCE + f"{group}b", keys.SPEC_GROUP + group)
-            return [(one, None) for one in (*deleted_keys, key, keys.ASSIGNMENT + group, *facts)]
+            return [(one, None) for one in (*deleted_keys, key, keys.ASSIGNMENT + group, *statuses)]
         case "limit":
             return [(f"{keys.SPEC_NODE}{world.node}", replace(view.nodes[world.node].record, capacity={"ram": 1}))]
         case "comes":
@@ -358,7 +358,7 @@ def final_states(view: ClusterView) -> dict[str, tuple[str, int, bool]]:
     """Return phase and owner of every group, and if any of its resources is online."""
     found: dict[str, tuple[str, int, bool]] = {}
     for group, known in view.assignments.items():
-        fact = view.fact(known.record) if view.owner_is_up(known.record) else None
-        online = fact is not None and any(f.state == "online" for f in fact.resources.values())
+        status = view.group_status(known.record) if view.owner_is_up(known.record) else None
+        online = status is not None and any(f.state == "online" for f in status.resources.values())
         found[group] = (known.record.phase, known.record.owner, online)
     return found

@@ -7,7 +7,7 @@ from in_memory.small_views import paths_report
 
 from quorate.core.network.paths import PathState
 from quorate.model import keys
-from quorate.model.topology import AdapterFact, AdaptersFact, NetworkSpec
+from quorate.model.topology import AdaptersStatus, AdapterStatus, NetworkSpec
 
 
 async def add_networks(world: NodeInMemory) -> None:
@@ -21,10 +21,10 @@ async def add_networks(world: NodeInMemory) -> None:
     for node in (1, 2, 3):
         others = tuple(other for other in (1, 2, 3) if other != node)
         heard = {"a": others, "b": (2,) if node == 1 else others}
-        cards = tuple(AdapterFact(name=f"eth{n - 1}", addresses=(f"127.0.{n}.{node}/24",)) for n in (1, 2))
+        cards = tuple(AdapterStatus(name=f"eth{n - 1}", addresses=(f"127.0.{n}.{node}/24",)) for n in (1, 2))
         await world.put(
-            (keys.fact(node, "paths"), paths_report(node, heard, 3)),
-            (keys.fact(node, "adapters"), AdaptersFact(node=node, incarnation=f"{node}.a", adapters=cards)),
+            (keys.status(node, "paths"), paths_report(node, heard, 3)),
+            (keys.status(node, "adapters"), AdaptersStatus(node=node, incarnation=f"{node}.a", adapters=cards)),
         )
     world.path_states = (
         *(PathState(node, "a", True, 10, 250, expected=50, missing=0) for node in (2, 3)),

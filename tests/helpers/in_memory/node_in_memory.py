@@ -40,7 +40,7 @@ from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import StorageKind
 from quorate.model.records import Delete, Put
 from quorate.model.resources.node_check import NodeAnswer, NodeCheck, NodeQuestion
-from quorate.model.resources.workload import Assignment, GroupFact, ResourceFact, ResourceState, should_be_online
+from quorate.model.resources.workload import Assignment, GroupStatus, ResourceState, ResourceStatus, should_be_online
 from quorate.model.users import RoleName, UserCertificate
 from quorate.model.versions import RELEASE
 from quorate.node.config.paths import FilePaths
@@ -80,7 +80,7 @@ class NodeInMemory:
     control_answers: list[ControlAnswer] = field(default_factory=list)
     """What the resources of this node answer to the next operations of their types."""
     controlled: list[tuple[str, str, Json]] = field(default_factory=list)
-    facts: MachineFacts = field(default_factory=lambda: MachineFacts(host_name=""))
+    statuses: MachineFacts = field(default_factory=lambda: MachineFacts(host_name=""))
     path_states: tuple[PathState, ...] = ()
     last_report: Report | None = None
     noted: list[tuple[str, str, dict[str, object]]] = field(default_factory=list)
@@ -145,7 +145,7 @@ class NodeInMemory:
         return self.control_answers.pop(0) if self.control_answers else ControlAnswer(0, problem="it is not open here")
 
     async def machine_facts(self, wait_s: float) -> MachineFacts:
-        return replace(self.facts, host_name=f"node{self.node}", cluster="alpha", wall_time_s=self.now_s)
+        return replace(self.statuses, host_name=f"node{self.node}", cluster="alpha", wall_time_s=self.now_s)
 
     async def send_probes(self, plan: ProbePlan) -> SentProbes:
         return SentProbes(names={target.host_name: ("10.0.0.9",) for target in plan.machines})
@@ -240,14 +240,14 @@ class NodeInMemory:
         assignment = self.view.assignments[group_id].record
         ids = {spec.name: spec.id for spec in self.view.resources_of.get(group_id, {}).values()}
         intent = self.view.intents.get(group_id)
-        fact = GroupFact(
+        status = GroupStatus(
             group=group_id,
             incarnation=assignment.incarnation,
             number=assignment.number,
-            resources={ids[name]: ResourceFact(state=state) for name, state in states.items()},
+            resources={ids[name]: ResourceStatus(state=state) for name, state in states.items()},
             **{"intent": intent.revision if intent is not None else 0, **fields},  # type: ignore[arg-type]
         )
-        await self.put((keys.fact_group(assignment.owner, group_id), fact))
+        await self.put((keys.status_group(assignment.owner, group_id), status))
 
     async def report_desired_states(self, group: str) -> None:
         """Report every resource in its desired state, as the owner would do in the end."""

@@ -14,14 +14,14 @@ from quorate.model.nodes import NodeIntent, NodeSpec
 from quorate.model.records import Change, Position
 from quorate.model.resources.workload import (
     Assignment,
-    GroupFact,
     GroupIntent,
     GroupSpec,
+    GroupStatus,
     Reason,
-    ResourceFact,
     ResourceSpec,
+    ResourceStatus,
 )
-from quorate.model.topology import PathsFact
+from quorate.model.topology import PathsStatus
 
 
 class Cluster:
@@ -76,7 +76,7 @@ class Cluster:
         made = Assignment(group=group, owner=owner, incarnation=incarnation, number=number, **more)  # type: ignore[arg-type]
         self.put(keys.ASSIGNMENT + group, made)
 
-    def fact(
+    def status(
         self,
         group: str = "g",
         *,
@@ -84,13 +84,13 @@ class Cluster:
         changed_at_s: float = 0.0,
         stopped: bool = False,
         gives_up: Reason | None = None,
-        resources: dict[str, ResourceFact] | None = None,
+        resources: dict[str, ResourceStatus] | None = None,
     ) -> None:
         """Let the owner report one state for all resources of the group, or `resources`, under the assignment."""
         now = self.view.assignments[group].record
         members = self.view.resources_of.get(group, {})
-        alike = {r: ResourceFact(state=states, changed_at_s=changed_at_s) for r in members}  # type: ignore[arg-type]
-        made = GroupFact(
+        alike = {r: ResourceStatus(state=states, changed_at_s=changed_at_s) for r in members}  # type: ignore[arg-type]
+        made = GroupStatus(
             group=group,
             incarnation=now.incarnation,
             number=now.number,
@@ -98,7 +98,7 @@ class Cluster:
             stopped=stopped,
             gives_up=gives_up,
         )
-        self.put(keys.fact_group(now.owner, group), made)
+        self.put(keys.status_group(now.owner, group), made)
 
     def decide(self, group: str = "g", wall_s: float = 1000.0) -> Decision | None:
         """Return what the coordinator decides about the group now, or None."""
@@ -118,8 +118,8 @@ class Cluster:
         return decision.assignment
 
 
-def paths_report(node: int, heard: dict[str, tuple[int, ...]], nodes: int) -> PathsFact:
+def paths_report(node: int, heard: dict[str, tuple[int, ...]], nodes: int) -> PathsStatus:
     """Return which nodes `node` hears on each network, in a cluster whose `nodes` have their first incarnation."""
     others = (other for other in range(1, nodes + 1) if other != node)
     missed = tuple(f"{other}.a" for other in others if any(other not in row for row in heard.values()))
-    return PathsFact(node=node, incarnation=f"{node}.a", heard=heard, missed=missed)
+    return PathsStatus(node=node, incarnation=f"{node}.a", heard=heard, missed=missed)

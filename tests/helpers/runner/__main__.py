@@ -156,7 +156,7 @@ def _behaviours_without_pass(run: Run) -> str:
     listed = json.loads((ROOT / "docs/conformance.json").read_text())
     passed = run.passed_behaviours() | soak.recorded_behaviours(soak.read_parts(ROOT), soak.read_record(ROOT))
     passed |= {line for name in run.with_result("skipped") for line in run.outcomes[name].behaviours}  # see --strict
-    return " ".join(line for line, facts in listed.items() if facts["status"] == "tested" and line not in passed)
+    return " ".join(line for line, statuses in listed.items() if statuses["status"] == "tested" and line not in passed)
 
 
 def _stale_parts(parts: dict[str, soak.Part], record: list[soak.Entry]) -> list[str]:

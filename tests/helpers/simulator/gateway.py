@@ -53,7 +53,7 @@ class Gateway:
             judge.end_try(problem, world.now, world.now)
             if (result := judge.news()) is not None:
                 world.store.commit(
-                    node, (), [Put(keys.fact_check(node, CHECK.name), encode(result))], lambda _, sure: None
+                    node, (), [Put(keys.status_check(node, CHECK.name), encode(result))], lambda _, sure: None
                 )
             self._pause(node, judge, then_s)
 

@@ -17,7 +17,7 @@ from quorate.core.authority.step_context import with_times
 from quorate.core.authority.timings import WIDE
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.quorum.store_member import MemberFact
+from quorate.model.quorum.store_member import MemberStatus
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember
 from quorate.node.etcd.member_timings import MemberTimingsTask
@@ -40,8 +40,8 @@ class Node:
 
     async def members_report(self, *elections_ms: int) -> None:
         for node, found_ms in enumerate(elections_ms, 1):
-            fact = MemberFact(node=node, incarnation=f"{node}.a", election_ms=found_ms)
-            await self.world.put((keys.fact(node, "store"), fact))
+            status = MemberStatus(node=node, incarnation=f"{node}.a", election_ms=found_ms)
+            await self.world.put((keys.status(node, "store"), status))
 
     @contextlib.contextmanager
     def member_runs_with(self, election_ms: int) -> Iterator[None]:

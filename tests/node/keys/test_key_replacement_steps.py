@@ -19,14 +19,14 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
 from quorate.model.nodes import EvictedNode, NodeSpec
-from quorate.model.shared_keys import KeyChange, KeyFact, certificates
+from quorate.model.shared_keys import KeyChange, KeyStatus, certificates
 from quorate.node.keys import key_files
 from quorate.node.keys.certificate_renewal import AUTHORITY_WARN_DAYS, CertificateRenewalTask
 from quorate.node.keys.key_replacement import ASK_ANYWAY_EVERY, KeyReplacementTask
 from quorate.node.setup.join import load_or_make_key
 from quorate.schema.cluster import KeysAnswer
 
-FIRST = KeyFact(number=1, step="done")
+FIRST = KeyStatus(number=1, step="done")
 
 
 class Crash(Exception):
@@ -42,7 +42,7 @@ class Nodes:
         self.evicted: set[int] = set()
         self.restarts: list[int] = []
         self.askers: set[int] = set()
-        self.crashes: set[tuple[int, KeyFact]] | None = None
+        self.crashes: set[tuple[int, KeyStatus]] | None = None
         """The steps after which a service crashed before it could report them. None: no service crashes."""
         self.evicted_nodes: list[int] = []
         self.contexts = {
@@ -89,7 +89,7 @@ class Nodes:
                 return
         raise AssertionError("the replacement did not end")
 
-    def key_progress(self, node: int) -> KeyFact:
+    def key_progress(self, node: int) -> KeyStatus:
         """Return which step of the replacement the files of a node have reached."""
         return key_files.key_progress(self.directories[node])
 
@@ -114,7 +114,7 @@ async def test_all_nodes_have_the_same_new_keys_after_a_replacement(nodes: Nodes
     assert remedies(nodes) == []
     held = [key_files.read_keys(directory) for directory in nodes.directories.values()]
     assert held[0] == held[1] == held[2]
-    assert held[0].key_progress == KeyFact(number=2, step="refuse")
+    assert held[0].key_progress == KeyStatus(number=2, step="refuse")
     assert held[0].node_authority_key != before.node_authority_key
     assert nodes.restarts == [1, 2, 3, 1, 2, 3], "one member after the other, in the first step and in the last"
 
@@ -157,7 +157,7 @@ async def test_node_takes_no_keys_if_those_of_the_other_nodes_do_not_fit_togethe
     """One of the other nodes was evicted, and may be under the control of an attacker."""
     for node in (1, 2):
         own = key_files.first_keys(key_files.make_keys("test", node))
-        later = replace(own, key_progress=KeyFact(number=5, step="refuse"))
+        later = replace(own, key_progress=KeyStatus(number=5, step="refuse"))
         key_files.write_keys(nodes.directories[node], later, node_spec(node))
     await nodes.parts[3].check(silent=True)
     assert nodes.key_progress(3) == FIRST
@@ -206,7 +206,9 @@ async def test_node_ignores_keys_whose_private_part_is_missing(nodes: Nodes) -> 
     await nodes.run()
     honest = key_files.read_keys(nodes.directories[1])
     old = key_files.read_keys(nodes.directories[3])
-    forged = replace(honest, key_progress=KeyFact(number=99, step="refuse"), node_authority_key=old.node_authority_key)
+    forged = replace(
+        honest, key_progress=KeyStatus(number=99, step="refuse"), node_authority_key=old.node_authority_key
+    )
     for name, content in key_files.key_files(forged).items():
         (nodes.directories[2] / name).write_bytes(content)
     nodes.off = set()
@@ -220,7 +222,7 @@ async def test_replacement_that_only_the_database_calls_complete_begins_again(no
     await nodes.parts[1].check(silent=False)
     await nodes.world.put((keys.HISTORY_FLOOR, FIRST))
     await nodes.run()
-    assert [nodes.key_progress(node) for node in (1, 2, 3)] == [KeyFact(number=3, step="refuse")] * 3
+    assert [nodes.key_progress(node) for node in (1, 2, 3)] == [KeyStatus(number=3, step="refuse")] * 3
 
 
 async def test_node_accepts_its_eviction_only_if_most_other_nodes_report_it(nodes: Nodes) -> None:
@@ -260,7 +262,7 @@ async def test_both_authorities_are_replaced_even_if_every_service_crashes_after
     await nodes.world.put((keys.KEY_CHANGE, KeyChange(number=2)))
     await nodes.run()
     assert nodes.crashes == {
-        (node, KeyFact(number=2, step=step)) for node in nodes.directories for step in ("accept", "send", "refuse")
+        (node, KeyStatus(number=2, step=step)) for node in nodes.directories for step in ("accept", "send", "refuse")
     }
     for directory in nodes.directories.values():
         (accepted,) = certificates((directory / key_names.NODE_CA).read_text())

@@ -26,7 +26,14 @@ from quorate.model.base import Value, decode, encode, replace
 from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.nodes import NodeSpec
 from quorate.model.records import Change, KeyValue, Position, Put
-from quorate.model.resources.workload import Assignment, GroupFact, GroupIntent, GroupSpec, ResourceFact, ResourceSpec
+from quorate.model.resources.workload import (
+    Assignment,
+    GroupIntent,
+    GroupSpec,
+    GroupStatus,
+    ResourceSpec,
+    ResourceStatus,
+)
 from quorate.node.service.decision_log import DecisionLog
 from quorate.node.service.decisions.loop import ServiceDecisions
 from quorate.node.service.decisions.outputs import SHARED, HostCommand, NeedHost, ReplicaOrder, StoreRequest
@@ -60,7 +67,7 @@ class Node:
         """The restarts of resource `server` that a former service recorded."""
         self.joins: list[str] = []
         self.commands: list[Command] = []
-        self.facts: list[GroupFact] = []
+        self.statuses: list[GroupStatus] = []
         self.group: asyncio.TaskGroup
         self.connected = asyncio.Event()
         self.adopted = asyncio.Event()
@@ -92,7 +99,7 @@ class Node:
                     self.commands.append(command)
                     self.fleet.command(command)
                 case StoreRequest(request=CommitRequest(purpose=purposes.ReportGroups(), writes=writes)):
-                    self.facts += [decode(w.value, GroupFact, w.key) for w in writes if isinstance(w, Put)]
+                    self.statuses += [decode(w.value, GroupStatus, w.key) for w in writes if isinstance(w, Put)]
                 case StoreRequest(request=CommitRequest(purpose=purposes.Join(), writes=writes)):
                     self.joins += [w.key for w in writes if isinstance(w, Put)]
                 case NeedHost(host=host):
@@ -117,9 +124,9 @@ class Node:
             f"{keys.ASSIGNMENT}g": self.assignment,
         }
         if self.spent is not None:
-            resources = {"server": ResourceFact(state="online", restarts=self.spent)}
-            said = GroupFact(group="g", incarnation="2.a", number=4, resources=resources, intent=99)
-            written[keys.fact_group(2, "g")] = said
+            resources = {"server": ResourceStatus(state="online", restarts=self.spent)}
+            said = GroupStatus(group="g", incarnation="2.a", number=4, resources=resources, intent=99)
+            written[keys.status_group(2, "g")] = said
         items = [KeyValue(key, encode(value), 10 + n, 10 + n) for n, (key, value) in enumerate(written.items())]
         self.loop.read_all(Position(1, 30), items)
         self.fleet.start(self.group)
@@ -186,10 +193,10 @@ async def test_restarted_service_adopts_running_resources_without_a_new_start(tm
         await pass_time(0.05)
         assert not node.connected.is_set(), "what a host says now could not be placed"
         node.read_store()
-        assert node.facts == []
+        assert node.statuses == []
         await node.until_adopted()
         assert node.commands == []
-        assert [{r: fact.state for r, fact in told.resources.items()} for told in node.facts] == [BOTH]
+        assert [{r: status.state for r, status in told.resources.items()} for told in node.statuses] == [BOTH]
 
 
 async def test_group_that_still_runs_is_taken_offline_and_not_reported_as_stopped(tmp_path: Path) -> None:
@@ -197,7 +204,7 @@ async def test_group_that_still_runs_is_taken_offline_and_not_reported_as_stoppe
     async with restarted(tmp_path, BOTH, STOPS) as node:
         await node.adopt()
         assert node.commands == [TakeOffline("server", 5, "moved", to=1)]
-        assert not any(told.stopped for told in node.facts)
+        assert not any(told.stopped for told in node.statuses)
 
 
 async def test_node_asks_for_admission_only_when_it_has_a_resource_host(tmp_path: Path) -> None:
@@ -240,7 +247,7 @@ async def test_restarts_of_a_resource_still_count_after_a_restart_of_the_service
         node.spent = 3
         await node.adopt()
         assert node.commands == []
-        assert [(told.resources["server"].restarts, told.gives_up is not None) for told in node.facts] == [(3, True)]
+        assert [(told.resources["server"].restarts, told.gives_up is not None) for told in node.statuses] == [(3, True)]
 
 
 async def test_resources_that_run_here_are_ended_if_another_node_owns_their_group(tmp_path: Path) -> None:
@@ -331,7 +338,7 @@ async def test_separate_host_is_ended_when_its_resource_no_longer_needs_it(tmp_p
             node.fleet.running({"host-own-server": 7})
             await until(lambda: node.loop.runs["g"].resources["server"].state == "online")
             assert not node.told_to_end, "something runs in it"
-            assert all(told.resources["server"].state != "failed" for told in node.facts)
+            assert all(told.resources["server"].state != "failed" for told in node.statuses)
             assert node.own_writer is not None
             node.own_writer.write(channel.encode(channel.State("server", 4, channel.ReportedState("offline"), "", 1.0)))
             await until(lambda: bool(node.told_to_end))
@@ -372,7 +379,7 @@ async def test_group_is_not_reported_as_stopped_before_a_separate_host_has_repor
     async with restarted(tmp_path, {"address": "online"}, STOPS) as node:
         node.fleet.running({"host-own-server": 7})
         await node.adopt()
-        assert not any(told.stopped for told in node.facts)
+        assert not any(told.stopped for told in node.statuses)
         assert node.commands == [], "the address waits for its dependent"
         assert not node.told_to_end
 
@@ -422,7 +429,7 @@ async def test_delayed_offline_report_is_dropped_if_the_host_reports_again(tmp_p
         saved.set()
         await pass_time(0.05)
         assert node.loop.runs["g"].resources["server"].state == "online", "as the inventory says"
-        assert not any(told.stopped for told in node.facts)
+        assert not any(told.stopped for told in node.statuses)
 
 
 async def test_delayed_start_is_sent_only_while_lease_and_assignment_are_valid(tmp_path: Path) -> None:

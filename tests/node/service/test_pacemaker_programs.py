@@ -15,7 +15,7 @@ from in_memory.task_context import GivenContext
 from quorate.core.program_locks import ProgramLocks
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.resources.replication import ReplicaFact
+from quorate.model.resources.replication import ReplicaStatus
 from quorate.node.service.program_requests import ProgramRequests
 from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.resources.ocf.agent import PACEMAKER
@@ -140,8 +140,8 @@ async def test_agent_of_a_standby_changes_only_the_attributes_of_its_own_node(ag
     assert await agent.call("crm_attribute --type crm_config -n primary -v node1") == (0, "")
     spec = replace(world.view.resources[resource].record, is_replicated=True)
     incarnation = world.view.authority.members[1].record.incarnation
-    fact = ReplicaFact(incarnation=incarnation, number=2, data="d", position=(1, 0), complete=True)
-    await world.put((keys.SPEC_RESOURCE + resource, spec), (keys.fact_replica(1, resource), fact))
+    status = ReplicaStatus(incarnation=incarnation, number=2, data="d", position=(1, 0), complete=True)
+    await world.put((keys.SPEC_RESOURCE + resource, spec), (keys.status_replica(1, resource), status))
     await world.assign("web", 2, 2)
     assert group in world.view.assignments
     assert await agent.call("crm_master -l reboot -v 5") == (0, "")

@@ -17,7 +17,7 @@ from quorate.control.queries.availability import list_availability
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord, SuspicionRecord
-from quorate.model.resources.workload import ResourceFact, ResourceState
+from quorate.model.resources.workload import ResourceState, ResourceStatus
 from quorate.node.tasks.availability import AvailabilityTask
 from quorate.output.availability import availability_page
 from quorate.output.page import Page
@@ -151,8 +151,8 @@ async def test_restart_that_is_over_before_its_report_counts_as_well(world: Node
     group = world.group_id("web")
     known = world.view.facts[1, group].record
     (own,) = known.resources
-    restarted = ResourceFact(state="online", restarts=1, failed_at_s=world.now_s - 1, changed_at_s=world.now_s - 0.75)
-    await world.put((keys.fact_group(1, group), replace(known, resources={own: restarted})))
+    restarted = ResourceStatus(state="online", restarts=1, failed_at_s=world.now_s - 1, changed_at_s=world.now_s - 0.75)
+    await world.put((keys.status_group(1, group), replace(known, resources={own: restarted})))
     follower.see()
     follower.see()
     await follower.write()

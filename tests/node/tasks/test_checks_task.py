@@ -89,7 +89,7 @@ class Node:
             self.judge.begin_try()
             self.judge.end_try("no answer" if sign == "-" else "", self.now_s, self.now_s)
             if (result := self.judge.news()) is not None:
-                self.cluster.put(keys.fact_check(1, "c"), result)
+                self.cluster.put(keys.status_check(1, "c"), result)
             letters += result.state[0] if result is not None else "."
         return letters
 
@@ -114,7 +114,7 @@ def test_node_answers_the_failure_of_another_node_with_a_new_try_and_takes_that_
     node = Node(CheckSpec(name="c"))
     assert node.written("++") == "p."
     node.judge.begin_try()
-    node.cluster.put(keys.fact_check(2, "c"), CheckReport(incarnation=node.cluster.incarnation(2), state="failed"))
+    node.cluster.put(keys.status_check(2, "c"), CheckReport(incarnation=node.cluster.incarnation(2), state="failed"))
     node.judge.end_try("", 5.0, 5.0)
     assert (node.judge.news(), node.judge.is_asked()) == (None, True), "this try began before the failure"
     assert node.written("++--+") == "p.p.p"
@@ -147,7 +147,7 @@ async def test_task_reports_results_tries_at_once_if_asked_and_forgets_deleted_c
         await world.store.commit([], [Put(keys.SPEC_CHECK + "c", encode(spec))])
         await until("passed")
         failed = CheckReport(incarnation=view.authority.members[other].record.incarnation, state="failed")
-        done = await world.store.commit([], [Put(keys.fact_check(other, "c"), encode(failed))])
+        done = await world.store.commit([], [Put(keys.status_check(other, "c"), encode(failed))])
         await until("passed", done.position.revision)
         spec = CheckSpec(name="C", targets=("link:missing0",), failures=1)
         await world.store.commit([], [Put(keys.SPEC_CHECK + "c", encode(spec))])

@@ -74,7 +74,7 @@ async def move_web(world: NodeInMemory, *followers: Follower) -> int:
     await world.assign("web", 2, 3, cause="moved")
     see(101.0, keys.ASSIGNMENT + group)
     await world.report_desired_states("web")
-    see(101.5, keys.fact_group(2, group))
+    see(101.5, keys.status_group(2, group))
     for follower in followers:
         follower.now_s += QUIET_S
     return asked
@@ -109,7 +109,7 @@ async def test_failovers_are_counted_by_the_node_that_records_their_incident(wor
     await world.report_desired_states("web")
     for follower in (coordinator, other):
         follower.now_s += 2.0
-        follower.task.changed([keys.ASSIGNMENT + world.group_id("web"), keys.fact_group(2, world.group_id("web"))])
+        follower.task.changed([keys.ASSIGNMENT + world.group_id("web"), keys.status_group(2, world.group_id("web"))])
         await follower.write()
     assert coordinator.measurements.failovers == {"node_lost": 1, "resource_failed": 0, "suspension": 0}
     assert coordinator.measurements.phases["start"].total_s + coordinator.measurements.phases["decide"].total_s == 2.0

@@ -269,11 +269,11 @@ def _removed(view: ClusterView, group: str, kept_names: set[str], wanted: Backup
     if assignment is not None:
         unit.guards.append(guard(keys.ASSIGNMENT + group, assignment))
         unit.writes.append(delete(keys.ASSIGNMENT + group))
-    for (node, of), fact in view.facts.items():
+    for (node, of), status in view.facts.items():
         if stored_id(of) == group:
             # No resource of the group may have started meanwhile.
-            unit.guards.append(guard(keys.fact_group(node, of), fact))
-            unit.writes.append(delete(keys.fact_group(node, of)))
+            unit.guards.append(guard(keys.status_group(node, of), status))
+            unit.writes.append(delete(keys.status_group(node, of)))
     return unit
 
 

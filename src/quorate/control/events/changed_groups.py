@@ -60,8 +60,8 @@ def _group_of(view: ClusterView, key: str) -> str:
     for prefix in (keys.ASSIGNMENT, keys.INTENT_GROUP, keys.SPEC_GROUP):
         if key.startswith(prefix):
             return key.removeprefix(prefix)
-    if key.startswith(keys.FACT):
-        _, _, rest = key.removeprefix(keys.FACT).partition("/")
+    if key.startswith(keys.STATUS):
+        _, _, rest = key.removeprefix(keys.STATUS).partition("/")
         if rest.startswith("replica/"):
             return _group_of_resource(view, rest.removeprefix("replica/"))
         return rest.removeprefix("group/") if rest.startswith("group/") else ""

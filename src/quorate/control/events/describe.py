@@ -19,7 +19,7 @@ from quorate.core.membership.quarantine import failures_of, quarantine
 from quorate.core.reasons import cause_sentence, in_words, node_name, proof_sentence
 from quorate.model import keys
 from quorate.model.nodes import NodeIntent
-from quorate.model.resources.workload import Assignment, ResourceFact, ResourceFlags, ResourceSpec, shown_state
+from quorate.model.resources.workload import Assignment, ResourceFlags, ResourceSpec, ResourceStatus, shown_state
 from quorate.model.shown_text import counted, readable
 
 
@@ -32,7 +32,7 @@ class EventDescriptions:
         self._members: dict[int, tuple[str, str, str]] = {}
         self._intents: dict[int, NodeIntent] = {}
         self._assignments: dict[str, Assignment] = {}
-        self._states: dict[str, ResourceFact] = {}
+        self._states: dict[str, ResourceStatus] = {}
         self._names: dict[str, str] = {}
         self._networks = NetworkEvents()
         self._specifications = SpecificationEvents()
@@ -250,18 +250,18 @@ class EventDescriptions:
 
     def _describe_states(self, view: ClusterView, group: str) -> Iterator[ClusterEvent]:
         known = view.assignments.get(group)
-        fact = last_report(view, group)
+        status = last_report(view, group)
         for resource in view.resources_of.get(group, {}).values():
-            now = fact.resources.get(resource.id) if fact is not None else None
-            state = now or ResourceFact(state="offline")
-            before = self._states.get(resource.id, ResourceFact(state="offline"))
+            now = status.resources.get(resource.id) if status is not None else None
+            state = now or ResourceStatus(state="offline")
+            before = self._states.get(resource.id, ResourceStatus(state="offline"))
             self._states[resource.id] = state
             name = view.resource_name(resource)
-            if fact is not None:
+            if status is not None:
                 yield from _describe_flags(name, resource, before.flags, state.flags)
             elif before.flags.maintained:
                 yield _maintenance_ended(name, resource)  # the maintenance ended because the group has a new owner
-            if before.state == state.state or fact is None or known is None:
+            if before.state == state.state or status is None or known is None:
                 continue  # the new owner has not reported yet; the event about the assignment says enough
             data: Data = {"state": state.state, "former": before.state, "group": group, "restarts": state.restarts}
             words = {

@@ -20,7 +20,7 @@ NETWORK_KEYS = (keys.SPEC_NETWORK, keys.SPEC_NODE, keys.MEMBER)
 
 def affects_networks(key: str) -> bool:
     """Return True if a change of this store key can change the state of a network."""
-    return key.startswith(NETWORK_KEYS) or (key.startswith(keys.FACT) and key.endswith(("/adapters", "/paths")))
+    return key.startswith(NETWORK_KEYS) or (key.startswith(keys.STATUS) and key.endswith(("/adapters", "/paths")))
 
 
 class NetworkEvents:

@@ -21,7 +21,7 @@ from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import StorageKind
 from quorate.model.quorum.member_log import MemberLog
 from quorate.model.resources.node_check import NodeAnswer, NodeQuestion
-from quorate.model.shared_keys import KeyFact, NodeKeys
+from quorate.model.shared_keys import KeyStatus, NodeKeys
 from quorate.ports.alerts import AlertSender
 from quorate.ports.fencing import FenceAgents
 from quorate.ports.secret_keys import SecretKeys
@@ -185,7 +185,7 @@ class Signer(Protocol):
     def user_certificate(self, certificate_request: str, name: str, expires_s: int) -> tuple[str, str]:
         """Sign a user's certificate. Return it and the node CA's certificate, both in PEM format."""
 
-    def witness_keys(self, certificate_request: str, name: str, address: str) -> tuple[str, str, KeyFact]:
+    def witness_keys(self, certificate_request: str, name: str, address: str) -> tuple[str, str, KeyStatus]:
         """Sign the certificate of a witness host.
 
         Return it and the certificates of the node CAs, both in PEM format, and this node's progress in rotating the

@@ -15,10 +15,10 @@ from quorate.model.resources.copies import copy_id, stored_id
 from quorate.model.resources.workload import (
     STOPPED_STATES,
     Assignment,
-    GroupFact,
     GroupState,
-    ResourceFact,
+    GroupStatus,
     ResourceSpec,
+    ResourceStatus,
     ShownResourceState,
     group_state,
     should_be_online,
@@ -37,7 +37,7 @@ def most_active(view: ClusterView, resource: ResourceSpec) -> ResourceSpec:
     nodes = sorted(view.copies.get(resource.group, ()))
     copies = [known.record for node in nodes if (known := view.resources.get(copy_id(resource.id, node)))]
     living = [one for one in copies if may_be_active(view, view.assignments[one.group].record)]
-    states = {one.id: resource_fact(view, one).state for one in living}
+    states = {one.id: resource_status(view, one).state for one in living}
     return next((one for state in _MOST_ACTIVE_FIRST for one in living if states[one.id] == state), resource)
 
 
@@ -47,18 +47,18 @@ def assignment_of(view: ClusterView, group: str) -> Assignment | None:
     return known.record if known else None
 
 
-def resource_fact(view: ClusterView, resource: ResourceSpec) -> ResourceFact:
+def resource_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
     """Return the last status of a resource that its owner reported in its current incarnation.
 
     Without such a report, the resource counts as offline (rule 14).
     """
     resource = most_active(view, resource) if view.copies.get(resource.group) else resource
-    fact = last_report(view, resource.group)
-    known = fact.resources.get(resource.id) if fact is not None else None
-    return known or ResourceFact(state="offline")
+    status = last_report(view, resource.group)
+    known = status.resources.get(resource.id) if status is not None else None
+    return known or ResourceStatus(state="offline")
 
 
-def last_report(view: ClusterView, group: str) -> GroupFact | None:
+def last_report(view: ClusterView, group: str) -> GroupStatus | None:
     """Return the owner's last report on the group in its current incarnation, even under an older assignment.
 
     Decisions use only reports under the current assignment (`ClusterView.fact`). For display, the last report is
@@ -89,7 +89,7 @@ def is_acknowledged(view: ClusterView, group: str) -> bool:
     return report is not None and report.intent >= intent.revision
 
 
-def shown_fact(view: ClusterView, resource: ResourceSpec) -> ResourceFact:
+def shown_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
     """Return the status of a resource for display.
 
     This is what the owner last reported, unless the owner's incarnation is over (rule 14).
@@ -98,25 +98,25 @@ def shown_fact(view: ClusterView, resource: ResourceSpec) -> ResourceFact:
     assignment = assignment_of(view, resource.group)
     owner = view.authority.members.get(assignment.owner) if assignment is not None else None
     if assignment is None or owner is None:
-        return resource_fact(view, resource)
+        return resource_status(view, resource)
     is_frozen = resource.group in view.suspended_groups
     if owner.record.state == "up" and assignment.owner in view.lapsed_nodes and not is_frozen:
-        return ResourceFact(state="offline", detail="its owner has no lease")
+        return ResourceStatus(state="offline", detail="its owner has no lease")
     if owner.record.state == "up" and owner.record.incarnation == assignment.incarnation:
-        fact = resource_fact(view, resource)
-        is_new = fact.state == "offline" and creates_first_data(view, resource)
-        return replace(fact, state="starting", detail=CREATING) if is_new else fact
+        status = resource_status(view, resource)
+        is_new = status.state == "offline" and creates_first_data(view, resource)
+        return replace(status, state="starting", detail=CREATING) if is_new else status
     needed_proof = missing_proof(view, resource.group)
     if needed_proof is None:
-        return ResourceFact(state="offline", detail="its owner has failed")
-    return ResourceFact(
+        return ResourceStatus(state="offline", detail="its owner has failed")
+    return ResourceStatus(
         state="failed", detail=f"its owner has failed; the group waits for the proof {needed_proof.required_level!r}"
     )
 
 
 def state_of_resource(view: ClusterView, resource: ResourceSpec) -> ShownResourceState:
     """Return the state of a resource for display."""
-    state = shown_state(shown_fact(view, resource).working_state)
+    state = shown_state(shown_status(view, resource).working_state)
     return "suspended" if resource.group in view.suspended_groups and state not in {"offline", "failed"} else state
 
 
@@ -134,9 +134,9 @@ def state_of(view: ClusterView, group: str) -> GroupState:
     intent, assignment = view.intent(group), assignment_of(view, group)
     members = view.resources_of.get(group, {}).values()
     states = [
-        (fact.working_state, False) if resource.critical else (fact.state, should_be_online(resource, intent))
+        (status.working_state, False) if resource.critical else (status.state, should_be_online(resource, intent))
         for resource in members
-        if not (fact := shown_fact(view, resource)).is_spare
+        if not (status := shown_status(view, resource)).is_spare
     ]
     counting = [state for state, is_failure_ignored in states if not (is_failure_ignored and state in STOPPED_STATES)]
     found = group_state(counting or [state for state, _ in states] or ["offline"])
@@ -151,8 +151,8 @@ def is_failure_ignored(view: ClusterView, resource: ResourceSpec) -> bool:
 
     Such a resource should be online, is not critical, and has no restarts left on its owner.
     """
-    fact = resource_fact(view, resource)
-    failed = fact.exhausted and fact.state in STOPPED_STATES
+    status = resource_status(view, resource)
+    failed = status.exhausted and status.state in STOPPED_STATES
     return failed and not resource.critical and should_be_online(resource, view.intent(resource.group))
 
 
@@ -161,7 +161,7 @@ def is_group_offline(view: ClusterView, group: str) -> bool:
     members = view.resources_of.get(group, {})
     intent = view.intent(group)
     wanted = wants_online(intent)
-    quiet = all(resource_fact(view, resource).state in STOPPED_STATES for resource in members.values())
+    quiet = all(resource_status(view, resource).state in STOPPED_STATES for resource in members.values())
     return not wanted and quiet and is_acknowledged(view, group) and not view.copies.get(group)
 
 
@@ -174,11 +174,11 @@ def is_in_desired_state(view: ClusterView, group: str) -> bool:
     assignment = assignment_of(view, group)
     if intent.move is not None or assignment is None or assignment.is_moving or not is_acknowledged(view, group):
         return False
-    fact = view.fact(assignment)
-    if fact is None:
+    status = view.group_status(assignment)
+    if status is None:
         return False
     for resource in view.resources_of.get(group, {}).values():
-        known = fact.resources.get(resource.id)
+        known = status.resources.get(resource.id)
         if known is None:
             return False
         if known.is_spare:

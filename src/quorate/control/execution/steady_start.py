@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Iterable
 
 from quorate.control.execution.context import Context
-from quorate.control.execution.group_state import assignment_of, resource_fact
+from quorate.control.execution.group_state import assignment_of, resource_status
 from quorate.control.execution.resource_types import TypeNotRead
 from quorate.control.execution.wait import Condition, Outcome, wait_for
 from quorate.core.cluster_view import ClusterView
@@ -45,7 +45,7 @@ async def wait_until_steady(
 
     def is_ready(view: ClusterView) -> Outcome:
         outcome = condition(view)
-        awaited = (spec.critical and resource_fact(view, spec).awaits_check for spec in _members(view, started))
+        awaited = (spec.critical and resource_status(view, spec).awaits_check for spec in _members(view, started))
         return "pending" if outcome == "done" and any(awaited) else outcome
 
     clock = asyncio.get_running_loop()
@@ -73,16 +73,16 @@ async def try_new_checks(context: Context, changed: str, timeout_s: float, *, un
 
     def are_tried(view: ClusterView) -> Outcome:
         for spec in _members(view, changed):
-            fact = resource_fact(view, spec)
-            result = check_result(spec, fact)
-            is_tried = result is not None and (fact.check_is_proven or not until_passed)
-            if spec.health_check and fact.state == "online" and not is_tried:
+            status = resource_status(view, spec)
+            result = check_result(spec, status)
+            is_tried = result is not None and (status.check_is_proven or not until_passed)
+            if spec.health_check and status.state == "online" and not is_tried:
                 return "pending"
         return "done"
 
     await wait_for(context, are_tried, min(timeout_s, NEW_CHECK_S))
     view = context.view
-    return [one for spec in _members(view, changed) for one in check_warnings(view, spec, resource_fact(view, spec))]
+    return [one for spec in _members(view, changed) for one in check_warnings(view, spec, resource_status(view, spec))]
 
 
 def _members(view: ClusterView, group_or_resource: str) -> Iterable[ResourceSpec]:
@@ -96,10 +96,10 @@ def _recent_starts(context: Context, view: ClusterView, started: str) -> Starts:
     """Return the resources that run a program and came online recently."""
     found: Starts = {}
     for spec in _members(view, started):
-        fact, assignment = resource_fact(view, spec), assignment_of(view, spec.group)
-        recent = fact.state == "online" and context.wall_time_s() - fact.changed_at_s < RECENT_START_S
+        status, assignment = resource_status(view, spec), assignment_of(view, spec.group)
+        recent = status.state == "online" and context.wall_time_s() - status.changed_at_s < RECENT_START_S
         if recent and assignment is not None and _may_end(context, spec):
-            found[spec.id] = assignment.number, fact.changed_at_s
+            found[spec.id] = assignment.number, status.changed_at_s
     return found
 
 

@@ -16,7 +16,7 @@ from quorate.control.execution.group_state import (
     is_failure_ignored,
     is_group_offline,
     is_in_desired_state,
-    resource_fact,
+    resource_status,
 )
 from quorate.core.authority.authority_view import Known
 from quorate.core.cluster_view import ClusterView
@@ -173,7 +173,7 @@ def group_offline(group: str) -> Condition:
 
 def _is_stop_blocked(view: ClusterView, group: str) -> bool:
     members = view.resources_of.get(group, {}).values()
-    stuck = (member for member in members if resource_fact(view, member).state == "unable_to_stop")
+    stuck = (member for member in members if resource_status(view, member).state == "unable_to_stop")
     return any(member.stop_failure_action == "hold" for member in stuck)
 
 
@@ -205,7 +205,7 @@ def resource_online(resource: str) -> Condition:
             return "failed"
         if not is_acknowledged(view, known.record.group):
             return "pending"
-        if resource_fact(view, known.record).state == "online":
+        if resource_status(view, known.record).state == "online":
             return "done"
         return (
             "failed"
@@ -223,7 +223,7 @@ def resource_offline(resource: str) -> Condition:
         known = view.resources.get(resource)
         if known is None:
             return "done"
-        quiet = resource_fact(view, known.record).state in STOPPED_STATES
+        quiet = resource_status(view, known.record).state in STOPPED_STATES
         return "done" if quiet and is_acknowledged(view, known.record.group) else "pending"
 
     return check
@@ -242,8 +242,8 @@ def resource_failed(resource: str, request: str) -> Condition:
         requested = view.intent(known.record.group).fail.get(resource)
         assignment = assignment_of(view, known.record.group)
         if requested is None or requested.id != request or assignment is None or assignment.number != requested.number:
-            return "failed" if resource_fact(view, known.record).fail_request != request else "done"
-        return "done" if resource_fact(view, known.record).fail_request == request else "pending"
+            return "failed" if resource_status(view, known.record).fail_request != request else "done"
+        return "done" if resource_status(view, known.record).fail_request == request else "pending"
 
     return check
 
@@ -259,10 +259,10 @@ def resource_maintained(resource: str, *, on: bool) -> Condition:
         known = view.resources.get(resource)
         if known is None or not is_acknowledged(view, known.record.group):
             return "failed" if known is None else "pending"
-        fact = resource_fact(view, known.record)
-        if fact.flags.maintained == on:
+        status = resource_status(view, known.record)
+        if status.flags.maintained == on:
             return "done"
-        return "failed" if on and fact.state in STOPPED_STATES else "pending"
+        return "failed" if on and status.state in STOPPED_STATES else "pending"
 
     return check
 
@@ -370,10 +370,10 @@ def _has_failed_for_good(view: ClusterView, group: str) -> bool:
         return True  # only an administrator can choose between them
     if first_data_fail(view, assignment):
         return True
-    fact = view.fact(assignment)
-    if fact is None:
+    status = view.group_status(assignment)
+    if status is None:
         return False
-    if fact.gives_up is not None:
+    if status.gives_up is not None:
         is_at_limit = len(counted_failovers(view, assignment)) >= failover_limit(view, view.groups[group].record)
         return is_at_limit or len(view.authority.up()) < 2
     members = view.resources_of.get(group, {}).values()
@@ -383,8 +383,8 @@ def _has_failed_for_good(view: ClusterView, group: str) -> bool:
     return any(
         member.critical
         and should_be_online(member, intent)
-        and resource_fact(view, member).state in STOPPED_STATES
-        and resource_fact(view, member).exhausted
+        and resource_status(view, member).state in STOPPED_STATES
+        and resource_status(view, member).exhausted
         for member in members
     )
 

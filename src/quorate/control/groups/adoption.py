@@ -37,8 +37,8 @@ def own_history(view: ClusterView, spec: ResourceSpec) -> tuple[str, int]:
     """Return the type's identifier for the data of a resource, and the highest generation that they have reached."""
     if (known := view.replication.get(spec.id)) is None:
         return "", 0
-    record, facts = known.record, (one.record for one in view.replicas.get(spec.id, {}).values())
-    reached = (fact.highest[0] for fact in facts if fact.highest and fact.data == record.data)
+    record, statuses = known.record, (one.record for one in view.replicas.get(spec.id, {}).values())
+    reached = (status.highest[0] for status in statuses if status.highest and status.data == record.data)
     data = record.data.removesuffix(identity("", adoption_of(record.data))) or next(iter(record.given_up), "")
     return data, max(reached, default=record.generation)
 
@@ -62,9 +62,9 @@ def adopt_data(
     if node is None or problems:
         raise Refused(problems)
     known, place = view.replication.get(spec.id), keys.REPLICATION + spec.id
-    facts = (one.record for one in view.replicas.get(spec.id, {}).values())
+    statuses = (one.record for one in view.replicas.get(spec.id, {}).values())
     wanted = Adoption(node=node.node, folder=request.folder)
-    record = with_adoption(known.record if known is not None else ReplicationRecord(), wanted, view.nodes, facts)
+    record = with_adoption(known.record if known is not None else ReplicationRecord(), wanted, view.nodes, statuses)
     guards = (
         guard(keys.SPEC_RESOURCE + spec.id, view.resources[spec.id]),
         guard(keys.ASSIGNMENT + group.id, view.assignments.get(group.id)),
@@ -121,5 +121,5 @@ def _problem(view: ClusterView, group: str) -> str:
     known = view.replication.get(spec.id) if spec is not None else None
     if spec is None or known is None or known.record.adoption is None:
         return ""
-    fact = replica_statuses(view, spec.id).get(known.record.adoption.node)
-    return fact.problem if fact is not None else ""
+    status = replica_statuses(view, spec.id).get(known.record.adoption.node)
+    return status.problem if status is not None else ""

@@ -135,7 +135,7 @@ def resource_data_deletions(view: ClusterView, spec: ResourceSpec) -> tuple[Writ
     """Return the writes that delete a resource's stored values, replica records and checkpoints."""
     writes: list[Write] = [delete(keys.STORED_VALUES + spec.id)]
     writes += [delete(keys.REPLICATION + spec.id)] if spec.id in view.replication else []
-    writes += [delete(keys.fact_replica(node, spec.id)) for node in view.replicas.get(spec.id, {})]
+    writes += [delete(keys.status_replica(node, spec.id)) for node in view.replicas.get(spec.id, {})]
     return (*writes, *saved_data_deletions(view, spec.id, spec.checkpoints))
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from quorate.control.execution.group_state import resource_fact
+from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.lookup import find_resource
 from quorate.control.execution.names import unknown_name
 from quorate.core.cluster_view import ClusterView
@@ -82,13 +82,13 @@ def resource_cycle_problems(
 
 def online_dependency_problems(view: ClusterView, spec: ResourceSpec, expression: Expression) -> list[Problem]:
     """Return a problem if a resource is online, but its new dependency is not satisfied now (behaviours 03 §3.3)."""
-    if resource_fact(view, spec).state not in {"online", "starting"}:
+    if resource_status(view, spec).state not in {"online", "starting"}:
         return []
     members = view.resources_of.get(spec.group, {})
     missing = [
         part
         for part in expression
-        if part and not any(e in members and resource_fact(view, members[e]).state == "online" for e in part)
+        if part and not any(e in members and resource_status(view, members[e]).state == "online" for e in part)
     ]
     if not missing:
         return []

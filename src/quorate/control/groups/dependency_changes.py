@@ -7,7 +7,7 @@ expression.
 from __future__ import annotations
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
-from quorate.control.execution.group_state import resource_fact, shown_fact
+from quorate.control.execution.group_state import resource_status, shown_status
 from quorate.control.execution.lookup import find_group, find_resource, require
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.groups.resource_definition import change_resource
@@ -83,7 +83,7 @@ def show_impact(context: ReadContext, name: str) -> ImpactView:
     """
     view, spec = context.view, require(find_resource, context.view, name)
     members = view.resources_of.get(spec.group, {})
-    online = frozenset(own for own, member in members.items() if resource_fact(view, member).state == "online")
+    online = frozenset(own for own, member in members.items() if resource_status(view, member).state == "online")
     assumed = spec.id not in online
     found = impact_of(members, frozenset(members) if assumed else online, spec.id)
     return ImpactView(
@@ -123,5 +123,5 @@ def _view(view: ClusterView, spec: ResourceSpec) -> DependencyView:
         provides_for=tuple(sorted(users, key=str.casefold)),
         starts_after=tuple(sorted((title(own) for own in spec.starts_after), key=str.casefold)),
         parts=tuple(tuple(title(own) for own in part) for part in spec.depends_on),
-        state=shown_state(shown_fact(view, spec).working_state),
+        state=shown_state(shown_status(view, spec).working_state),
     )

@@ -166,13 +166,13 @@ def delete_group(
     if known is not None:
         deleted_keys.append(keys.ASSIGNMENT + spec.id)
         guards.append(guard(keys.ASSIGNMENT + spec.id, known))
-    for (node, group), fact in view.facts.items():
+    for (node, group), status in view.facts.items():
         if group != spec.id == stored_id(group):
             deleted_keys += [keys.GROUP_DATA + group, *(keys.STORED_VALUES + copy_id(own, node) for own in members)]
         if stored_id(group) == spec.id:
             # No resource may have started meanwhile, so the last reports of the owners must not have changed.
-            deleted_keys.append(keys.fact_group(node, group))
-            guards.append(guard(keys.fact_group(node, group), fact))
+            deleted_keys.append(keys.status_group(node, group))
+            guards.append(guard(keys.status_group(node, group), status))
     saved = (write for resource in members.values() for write in resource_data_deletions(view, resource))
     smaller_sets = []
     for key, known_set in ((keys.SPEC_SET + own, known) for own, known in view.sets.items()):

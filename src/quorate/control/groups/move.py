@@ -105,8 +105,8 @@ def _database_warnings(
     if spec is None or not primary_runs(view, spec):
         return
     owner = view.assignments[group.id].record.owner
-    if (fact := replica_statuses(view, spec.id).get(owner)) is not None and fact.problem:
-        yield warning("moved_primary_has_problem", where="group", group=group.name, why=fact.problem)
+    if (status := replica_statuses(view, spec.id).get(owner)) is not None and status.problem:
+        yield warning("moved_primary_has_problem", where="group", group=group.name, why=status.problem)
     if not to:
         best = place(PlacementState(view, change_context.at_s), group, "move", without=frozenset({owner})).best
         to = best.node if best is not None else 0

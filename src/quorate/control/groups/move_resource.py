@@ -7,7 +7,7 @@ be offline, because running ones would be stopped in the new group.
 from __future__ import annotations
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
-from quorate.control.execution.group_state import assignment_of, is_acknowledged, resource_fact
+from quorate.control.execution.group_state import assignment_of, is_acknowledged, resource_status
 from quorate.control.execution.lookup import find_group, find_resource, guard_group, guard_intent
 from quorate.control.execution.names import name_taken
 from quorate.control.groups.requirements import instance_problems
@@ -123,7 +123,7 @@ def _owner_problems(view: ClusterView, source: GroupSpec, target: GroupSpec) -> 
 
 
 def _not_offline_problems(view: ClusterView, member: ResourceSpec) -> list[Problem]:
-    state = resource_fact(view, member).state
+    state = resource_status(view, member).state
     if (
         not should_be_online(member, view.intent(member.group))
         and state in STOPPED_STATES
@@ -154,5 +154,5 @@ def _owner_guards(view: ClusterView, group: str) -> list[Guard]:
     member = view.authority.members.get(known.record.owner)
     if member is not None:
         found.append(guard(keys.member(known.record.owner), member))
-    fact = view.facts.get((known.record.owner, group))
-    return [*found, guard(keys.fact_group(known.record.owner, group), fact)]
+    status = view.facts.get((known.record.owner, group))
+    return [*found, guard(keys.status_group(known.record.owner, group), status)]

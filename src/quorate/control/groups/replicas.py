@@ -113,17 +113,17 @@ def replica_is_back(_: ClusterView, done: ChangeResult) -> Condition:
     def check(view: ClusterView) -> Outcome:
         requests, assignment = view.intent(done.id).replica_requests, assignment_of(view, done.id)
         node, spec = requested_node(view, done), replicated_resource(view, done.id)
-        fact = replica_statuses(view, spec.id).get(node) if spec is not None else None
+        status = replica_statuses(view, spec.id).get(node) if spec is not None else None
         replica = _described(view, done.id, node)
-        if fact is None or assignment is None or replica is None:
+        if status is None or assignment is None or replica is None:
             return "failed"
-        if fact.request != done.operation:
+        if status.request != done.operation:
             return "pending" if assignment.number == requests[node].number else "failed"
-        if fact.details.start_fault and not requests[node].rebuilds:
+        if status.details.start_fault and not requests[node].rebuilds:
             return "failed"
         if replica.role in {"complete", "asynchronous", "primary"}:
-            return "done" if fact.is_exact else "pending"
-        return "failed" if replica.role == "stalled" or fact.problem else "pending"
+            return "done" if status.is_exact else "pending"
+        return "failed" if replica.role == "stalled" or status.problem else "pending"
 
     return check
 
@@ -141,9 +141,11 @@ def why_not_back(view: ClusterView, done: ChangeResult, wall_s: float) -> Proble
     if replica.role == "node_down" or (replica.role == "incomplete" and why):
         return _not_there(view, group, node, replica, wall_s)
     spec = replicated_resource(view, group.id)
-    fact = replica_statuses(view, spec.id).get(node) if spec is not None else None
-    if fact is not None and fact.details.start_fault:
-        return error("replica_keeps_settings", where="node", group=group.name, node=name, why=fact.details.start_fault)
+    status = replica_statuses(view, spec.id).get(node) if spec is not None else None
+    if status is not None and status.details.start_fault:
+        return error(
+            "replica_keeps_settings", where="node", group=group.name, node=name, why=status.details.start_fault
+        )
     if why:
         return error("replica_not_back", where="node", group=group.name, node=name, why=why)
     return error("replica_request_interrupted", where="node", group=group.name, node=name)

@@ -54,10 +54,10 @@ def _in_use(view: ClusterView, spec: ResourceSpec) -> Iterator[Problem]:
 
 def _replicas_given_up(view: ClusterView, before: ResourceSpec, spec: ResourceSpec) -> Iterator[Problem]:
     """Yield a warning for each disk that holds the data, but that the resource no longer uses."""
-    facts, group = view.replicas.get(spec.id, {}), view.groups[spec.group].record.name
+    statuses, group = view.replicas.get(spec.id, {}), view.groups[spec.group].record.name
     for node in before.possible_owners:
         old, new = (values_on(one.properties, str(node)).get("device") for one in (before, spec))
-        if node in facts and facts[node].record.complete and (old != new or node not in spec.possible_owners):
+        if node in statuses and statuses[node].record.complete and (old != new or node not in spec.possible_owners):
             where = "properties.device" if old != new else "possible_owners"
             yield warning("disk_with_data_given_up", where=where, device=old, node=node_name(view, node), group=group)
 

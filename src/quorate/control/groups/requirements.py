@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from quorate.control.execution.group_state import shown_fact
+from quorate.control.execution.group_state import shown_status
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import describe_secret, how_to_set
 from quorate.core.cluster_view import ClusterView
@@ -145,7 +145,7 @@ def locked_problems(view: ClusterView, resources: Iterable[ResourceSpec]) -> lis
             reason=reason,
         )
         for resource in resources
-        if (reason := shown_fact(view, resource).flags.locked)
+        if (reason := shown_status(view, resource).flags.locked)
     ]
 
 

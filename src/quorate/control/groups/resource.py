@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
-from quorate.control.execution.group_state import assignment_of, resource_fact
+from quorate.control.execution.group_state import assignment_of, resource_status
 from quorate.control.execution.lookup import find_resource, find_resource_or_copy, guard_group, guard_intent, require
 from quorate.control.execution.names import name_problems, name_taken
 from quorate.control.groups.checkpoints import resource_data_deletions
@@ -47,7 +47,7 @@ def resource_online(
     if has_errors(problems):
         raise Refused(problems)
     intent = view.intent(spec.group)
-    online = all(resource_fact(view, resource).state == "online" for resource in needed.values())
+    online = all(resource_status(view, resource).state == "online" for resource in needed.values())
     if online and all(should_be_online(resource, intent) for resource in needed.values()):
         return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False))
     # P-3: the group's desired state becomes online, and the resource no longer has a desired state of its own.
@@ -104,7 +104,7 @@ def delete_resource(
     """
     spec = require(find_resource, view, name)
     problems: list[Problem] = []
-    state = resource_fact(view, spec).state
+    state = resource_status(view, spec).state
     if should_be_online(spec, view.intent(spec.group)) or state not in STOPPED_STATES:
         now = readable(shown_state(state))
         wanted = "online" if should_be_online(spec, view.intent(spec.group)) else "offline"

@@ -13,7 +13,7 @@ from typing import Final
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
 from quorate.control.execution.disk_users import new_disk_problems
-from quorate.control.execution.group_state import assignment_of, most_active, resource_fact
+from quorate.control.execution.group_state import assignment_of, most_active, resource_status
 from quorate.control.execution.lookup import find_group, find_nodes, find_resource, guard_group, require
 from quorate.control.execution.names import name_problems, name_taken, type_problem
 from quorate.control.execution.node_values import with_known_nodes, with_node_names, with_node_numbers
@@ -276,7 +276,7 @@ def change_resource(
         problems += durability_problems(view, manifest, spec, changed)
         if has_errors(problems):
             raise Refused(problems)
-    if manifest is not None and resource_fact(view, spec).state == "online":
+    if manifest is not None and resource_status(view, spec).state == "online":
         problems += _delayed_change_warnings(view, manifest, spec, changed)
     problems += stale_check_warnings(view, spec, changed)
     change = change_resource_spec(view, changed, warnings=tuple(problems))
@@ -501,7 +501,7 @@ def _owner_removed_problems(view: ClusterView, spec: ResourceSpec, owners: tuple
     assignment = assignment_of(view, spec.group)
     if assignment is None or not owners or assignment.owner in owners:
         return []
-    if resource_fact(view, spec).state in STOPPED_STATES:
+    if resource_status(view, spec).state in STOPPED_STATES:
         return []
     node, group = node_name(view, assignment.owner), view.groups[spec.group].record.name
     return [

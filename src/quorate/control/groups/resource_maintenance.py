@@ -8,7 +8,7 @@ it ends with a move, a failover or a node restart. The next change of the group'
 from __future__ import annotations
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, no_change
-from quorate.control.execution.group_state import assignment_of, resource_fact
+from quorate.control.execution.group_state import assignment_of, resource_status
 from quorate.control.execution.lookup import find_resource_or_copy
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.groups.copies import refuse_all_copies
@@ -71,7 +71,7 @@ def _problems(view: ClusterView, spec: ResourceSpec, types: TypeCatalogue) -> li
 
 def not_online_problems(view: ClusterView, spec: ResourceSpec, states: frozenset[ResourceState]) -> list[Problem]:
     """Return a problem if the resource is not in one of these states, or if its group is leaving the node."""
-    assignment, state = assignment_of(view, spec.group), resource_fact(view, spec).state
+    assignment, state = assignment_of(view, spec.group), resource_status(view, spec).state
     if assignment is not None and assignment.is_moving:
         return [error("resource_leaves_node", where="resource", resource=view.resource_name(spec))]
     if assignment is not None and state in states:

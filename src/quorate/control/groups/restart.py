@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
-from quorate.control.execution.group_state import assignment_of, resource_fact
+from quorate.control.execution.group_state import assignment_of, resource_status
 from quorate.control.execution.lookup import (
     find_group_or_copy,
     find_resource_or_copy,
@@ -53,7 +53,7 @@ def restart_resource(
 
 
 def _runs(view: ClusterView, spec: ResourceSpec) -> bool:
-    return should_be_online(spec, view.intent(spec.group)) and resource_fact(view, spec).state not in STOPPED_STATES
+    return should_be_online(spec, view.intent(spec.group)) and resource_status(view, spec).state not in STOPPED_STATES
 
 
 def _restart(
@@ -107,7 +107,7 @@ def restarted(online: Callable[[str], Condition]) -> Callable[[ClusterView, Chan
             is_waiting = assignment is not None and any(
                 (request.id, request.number) == (done.operation, assignment.number)
                 and resource in members
-                and resource_fact(view, members[resource]).fail_request != request.id
+                and resource_status(view, members[resource]).fail_request != request.id
                 for resource, request in view.intent(group).fail.items()
             )
             return "pending" if is_waiting else is_online(view)

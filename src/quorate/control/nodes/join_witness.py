@@ -20,7 +20,7 @@ from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.model.quorum.configuration import MEMBER_MODELS, QUORUM_VOTER
 from quorate.model.quorum.witness_host import EnrolledWitness, WitnessedNode, WitnessRequest
 from quorate.model.records import KeyValue, Unchanged, guard
-from quorate.model.shared_keys import KeyFact
+from quorate.model.shared_keys import KeyStatus
 from quorate.model.versions import RELEASE, VERSION
 
 
@@ -115,7 +115,7 @@ def witnessed_node(spec: NodeSpec) -> WitnessedNode:
 
 
 def record_keys(
-    view: ClusterView, key_hash: str | None, key_fact: KeyFact, change_context: ChangeContext
+    view: ClusterView, key_hash: str | None, key_status: KeyStatus, change_context: ChangeContext
 ) -> Change[EnrolledWitness]:
     """Record a witness host's progress in rotating the shared keys.
 
@@ -127,10 +127,10 @@ def record_keys(
         raise Refused([error("witness_unknown", where="certificate_request")])
     if not _gets_keys(view, known.record):
         raise Refused([error("witness_outdated", where="certificate_request", witness=known.record.name)])
-    known_fact, key = view.key_facts.get(QUORUM_VOTER), keys.fact(QUORUM_VOTER, "keys")
-    if not is_used_witness(view, key_hash or "") or (known_fact is not None and known_fact.record == key_fact):
+    known_status, key = view.key_statuses.get(QUORUM_VOTER), keys.status(QUORUM_VOTER, "keys")
+    if not is_used_witness(view, key_hash or "") or (known_status is not None and known_status.record == key_status):
         return no_change(known.record)
-    return Change((guard(key, known_fact),), (put(key, key_fact),), known.record)
+    return Change((guard(key, known_status),), (put(key, key_status),), known.record)
 
 
 def is_used_witness(view: ClusterView, key_hash: str) -> bool:

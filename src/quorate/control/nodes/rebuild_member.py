@@ -23,7 +23,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.quorum.store_member import MemberFact
+from quorate.model.quorum.store_member import MemberStatus
 from quorate.model.records import guard
 from quorate.schema.nodes import RebuildRequest
 
@@ -53,8 +53,8 @@ def _problems(view: ClusterView, node: NodeSpec, *, force: bool) -> list[Problem
         problem for problem in duplicate_nodes(view) if problem.where == f"node.{node.name}"
     ]  # the second machine may get the new member
     found += installed_etcd_problems(view, node.node)  # a new member would not run either
-    fact = view.store_member_fact(node.node)
-    if not force and (fact is None or not fact.fails):
+    status = view.store_member_status(node.node)
+    if not force and (status is None or not status.fails):
         found.append(error("member_serves", where="node", override="--force", node=node.name))
     others = view.authority.voters - {node.node}
     serving = view.voters_up() - {node.node}
@@ -89,12 +89,12 @@ def older_problem(name: str, what: str) -> Problem:
     return error("store_member_older", where="store", node=name, why=what)
 
 
-def failing_problem(name: str, fact: MemberFact) -> Problem:
+def failing_problem(name: str, status: MemberStatus) -> Problem:
     """Return the problem that describes why an etcd member is failing."""
-    where, why = f"node.{name}", fact.detail or "no response"
-    if fact.port:
-        return error("store_port_taken", where=where, node=name, why=why, port=fact.port)
-    match fact.age:
+    where, why = f"node.{name}", status.detail or "no response"
+    if status.port:
+        return error("store_port_taken", where=where, node=name, why=why, port=status.port)
+    match status.age:
         case "older":
             return error("store_member_older", where=where, node=name, why=why)
         case "ahead":
@@ -113,22 +113,22 @@ def member_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for each etcd member that is failing, is being rebuilt, or has a bad disk."""
     found = []
     for node, known in sorted(view.nodes.items()):
-        name, fact = known.record.name, view.store_member_fact(node)
+        name, status = known.record.name, view.store_member_status(node)
         where = f"node.{name}"
         if view.node_intent(node).rebuild:
             found.append(warning("member_rebuilt", where=where, node=name))
-        elif fact is not None and fact.fails:
+        elif status is not None and status.fails:
             # The version of etcd explains the failure, and has its own problem.
-            found += [] if installed_etcd_problems(view, node) else [failing_problem(name, fact)]
-        elif fact is not None and fact.data_difference:
-            found.append(error("store_members_disagree", where=where, node=name, difference=fact.data_difference))
-        elif fact is not None and fact.slow_ms:
-            found.append(warning("store_disk_slow", where=where, node=name, ms=fact.slow_ms))
-        if fact is not None and fact.lost_changes is not None:
-            found.append(fact.lost_changes)
-        if fact is not None and fact.failed_tasks:
-            found.append(task_problem(name, fact.failed_tasks))
-        for disk in fact.full_disks if fact is not None else ():
+            found += [] if installed_etcd_problems(view, node) else [failing_problem(name, status)]
+        elif status is not None and status.data_difference:
+            found.append(error("store_members_disagree", where=where, node=name, difference=status.data_difference))
+        elif status is not None and status.slow_ms:
+            found.append(warning("store_disk_slow", where=where, node=name, ms=status.slow_ms))
+        if status is not None and status.lost_changes is not None:
+            found.append(status.lost_changes)
+        if status is not None and status.failed_tasks:
+            found.append(task_problem(name, status.failed_tasks))
+        for disk in status.full_disks if status is not None else ():
             what, option = ("inodes", "-i") if disk.of_inodes else ("space", "-h")
             if disk.resource:
                 found.append(

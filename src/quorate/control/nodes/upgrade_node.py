@@ -47,7 +47,7 @@ def node_upgraded(node: int) -> Condition:
         if open_upgrade(view, node):
             return "pending"
         if software_of(view, node).etcd.restarts:
-            return "failed" if (fact := view.store_member_fact(node)) is not None and fact.fails else "pending"
+            return "failed" if (status := view.store_member_status(node)) is not None and status.fails else "pending"
         return "failed" if software_of(view, node).upgrade_problem else "done"
 
     return check

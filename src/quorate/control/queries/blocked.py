@@ -5,7 +5,7 @@ Groups wait for a proof, resources do not stop, or failover is suspended. Each p
 
 from __future__ import annotations
 
-from quorate.control.execution.group_state import resource_fact
+from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.local_time import moment_words
 from quorate.core.cluster_view import ClusterView
@@ -127,10 +127,11 @@ def stop_problems(view: ClusterView) -> list[Problem]:
             where=f"resource.{view.resource_name(known.record)}",
             resource=view.resource_name(known.record),
             group=view.groups[known.record.group].record.name,
-            detail=fact.detail,
+            detail=status.detail,
             node=node_name(view, view.assignments[known.record.group].record.owner),
         )
         for known in sorted(view.resources.values(), key=lambda known: known.record.name)
         if not view.copies.get(known.record.group)
-        if (fact := resource_fact(view, known.record)).state == "unable_to_stop" and known.record.group in view.groups
+        if (status := resource_status(view, known.record)).state == "unable_to_stop"
+        and known.record.group in view.groups
     ]

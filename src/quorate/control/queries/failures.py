@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, Literal
 
-from quorate.control.execution.group_state import assignment_of, most_active, shown_fact
+from quorate.control.execution.group_state import assignment_of, most_active, shown_status
 from quorate.control.groups.resource_maintenance import maintenance_words
 from quorate.control.local_time import decision_time_at, time_words
 from quorate.core.cluster_view import ClusterView
@@ -24,7 +24,13 @@ from quorate.core.incidents.interruptions import is_out_of_service
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
-from quorate.model.resources.workload import FAILED_STATES, STOPPED_STATES, ResourceFact, ResourceSpec, should_be_online
+from quorate.model.resources.workload import (
+    FAILED_STATES,
+    STOPPED_STATES,
+    ResourceSpec,
+    ResourceStatus,
+    should_be_online,
+)
 from quorate.model.shown_text import readable, times
 from quorate.schema.objects import FailureCounts, GroupView
 
@@ -49,13 +55,13 @@ def failure_counts(view: ClusterView, resource: ResourceSpec) -> FailureCounts:
     assignment, valid = assignment_of(view, resource.group), view.intent(resource.group).clear_failures
     here = elsewhere = 0
     for node, report in view.reports_about(resource.group):
-        fact = report.resources.get(resource.id)
-        if fact is None or report.clear_failures != valid:
+        status = report.resources.get(resource.id)
+        if status is None or report.clear_failures != valid:
             continue
         if assignment is not None and assignment.owner == node:
-            here = fact.failures
+            here = status.failures
         else:
-            elsewhere += fact.failures
+            elsewhere += status.failures
     return FailureCounts(this_node=here, other_nodes=elsewhere)
 
 
@@ -71,21 +77,21 @@ def resource_flags(view: ClusterView, resource: ResourceSpec) -> dict[str, str]:
 
 
 def _flags(view: ClusterView, resource: ResourceSpec) -> Iterator[tuple[Flag, str]]:
-    fact = shown_fact(view, resource)
+    status = shown_status(view, resource)
     wanted = should_be_online(resource, view.intent(resource.group))
-    if fact.flags.locked:
-        yield "locked", fact.flags.locked
-    if fact.flags.maintained:
+    if status.flags.locked:
+        yield "locked", status.flags.locked
+    if status.flags.maintained:
         maintenance_record = view.intent(resource.group).resource_maintenance.get(resource.id)
         yield "in_maintenance", maintenance_words(maintenance_record) if maintenance_record is not None else ""
-    if fact.flags.found:
-        yield "was_running", fact.flags.found
-    if fact.flags.embedded:
-        yield "embedded_failure", fact.flags.embedded
-    if fact.flags.network_failure:
-        yield "network_failure", fact.detail
-    if wanted and fact.exhausted and fact.state in STOPPED_STATES:
-        yield ("failed_for_good" if resource.critical else "failed_not_critical"), fact.detail
+    if status.flags.found:
+        yield "was_running", status.flags.found
+    if status.flags.embedded:
+        yield "embedded_failure", status.flags.embedded
+    if status.flags.network_failure:
+        yield "network_failure", status.detail
+    if wanted and status.exhausted and status.state in STOPPED_STATES:
+        yield ("failed_for_good" if resource.critical else "failed_not_critical"), status.detail
     if on_probation(view, most_active(view, resource)):
         yield "on_probation", "it has not been online yet with its current configuration"
 
@@ -100,18 +106,22 @@ def failure_problems(view: ClusterView, wall_s: float, outages: Sequence[Problem
         resource = known.record
         if view.copies.get(resource.group):
             continue  # its instances are listed among the resources
-        fact = shown_fact(view, resource)
-        found += check_warnings(view, resource, fact) + _restart_warnings(view, resource, fact, wall_s)
-        found += _waiting_warnings(view, resource, fact)
-        if not (fact.exhausted or fact.flags.embedded):
+        status = shown_status(view, resource)
+        found += check_warnings(view, resource, status) + _restart_warnings(view, resource, status, wall_s)
+        found += _waiting_warnings(view, resource, status)
+        if not (status.exhausted or status.flags.embedded):
             continue  # nothing to report; probation alone is no problem
-        flags, name, detail = resource_flags(view, resource), view.resource_name(resource), fact.detail or "no details"
+        flags, name, detail = (
+            resource_flags(view, resource),
+            view.resource_name(resource),
+            status.detail or "no details",
+        )
         where = f"resource.{name}"
         if any(f"resource {resource.name}: {detail.removesuffix('.')}" in one.what for one in outages):
             detail = f"see the error of group {view.groups[resource.group].record.name}"
         if "failed_not_critical" in flags:
             found.append(warning("resource_failed_not_critical", where=where, resource=name, detail=detail))
-        elif "failed_for_good" in flags and "on_probation" in flags and fact.state != "cannot_here":
+        elif "failed_for_good" in flags and "on_probation" in flags and status.state != "cannot_here":
             found.append(warning("resource_on_probation", where=where, resource=name, detail=detail))
         if "embedded_failure" in flags:
             detail = flags["embedded_failure"]
@@ -119,32 +129,34 @@ def failure_problems(view: ClusterView, wall_s: float, outages: Sequence[Problem
     return found
 
 
-def _waiting_warnings(view: ClusterView, resource: ResourceSpec, fact: ResourceFact) -> list[Problem]:
+def _waiting_warnings(view: ClusterView, resource: ResourceSpec, status: ResourceStatus) -> list[Problem]:
     """Return a warning if a resource runs with old settings.
 
     A mistake in the new ones would only show in a failover.
     """
-    name, properties = view.resource_name(resource), ", ".join(fact.flags.waiting_properties)
+    name, properties = view.resource_name(resource), ", ".join(status.flags.waiting_properties)
     if not properties:
         return []
     return [warning("change_not_in_effect", where=f"resource.{name}", resource=name, properties=properties)]
 
 
-def _restart_warnings(view: ClusterView, resource: ResourceSpec, fact: ResourceFact, wall_s: float) -> list[Problem]:
+def _restart_warnings(
+    view: ClusterView, resource: ResourceSpec, status: ResourceStatus, wall_s: float
+) -> list[Problem]:
     """Return a warning if a resource looks healthy, but was recently restarted several times."""
     assignment, period_s = assignment_of(view, resource.group), resource.restart_period_ms / 1000
-    is_recent = not period_s or wall_s - fact.failed_at_s < period_s
-    if assignment is None or fact.state != "online" or fact.restarts_made < 2 or not is_recent:
+    is_recent = not period_s or wall_s - status.failed_at_s < period_s
+    if assignment is None or status.state != "online" or status.restarts_made < 2 or not is_recent:
         return []
     return [
         warning(
             "resource_restarts",
             where=f"resource.{view.resource_name(resource)}",
             resource=view.resource_name(resource),
-            times=times(fact.restarts_made),
+            times=times(status.restarts_made),
             node=node_name(view, assignment.owner),
-            at=time_words(view, wall_s, fact.failed_at_s),
-            detail=fact.last_failure or "no details",
+            at=time_words(view, wall_s, status.failed_at_s),
+            detail=status.last_failure or "no details",
         )
     ]
 
@@ -185,8 +197,8 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
     why = f": {cause}" if cause else ""
     if group.state != "failed":
         return [error("group_not_online", where=where, group=group.name, state=readable(group.state), why=why)]
-    facts = [shown_fact(view, spec) for spec in view.resources_of[group.id].values()]
-    failed, on = [one for one in facts if one.state in FAILED_STATES], f" on {group.owner}"
+    statuses = [shown_status(view, spec) for spec in view.resources_of[group.id].values()]
+    failed, on = [one for one in statuses if one.state in FAILED_STATES], f" on {group.owner}"
     if failed and all(one.restart_at_s for one in failed):
         at = time_words(view, wall_s, max(one.restart_at_s for one in failed))
         return [error("group_waits_for_restart", where=where, group=group.name, on=on, at=at, why=why)]
@@ -210,17 +222,17 @@ def _missing_copies(view: ClusterView, group: GroupView, wall_s: float) -> list[
 def _reported_cause(view: ClusterView, group: str) -> str:
     """Return the most important error that a resource of the group reports; empty if there is none."""
     members = sorted(view.resources_of.get(group, {}).values(), key=lambda spec: (not spec.critical, spec.name))
-    for spec, fact in ((spec, shown_fact(view, spec)) for spec in members):
-        if fact.state in FAILED_STATES and fact.detail:
-            return f"resource {spec.name}: {fact.detail}"
-        if fact.state == "unable_to_stop":
+    for spec, status in ((spec, shown_status(view, spec)) for spec in members):
+        if status.state in FAILED_STATES and status.detail:
+            return f"resource {spec.name}: {status.detail}"
+        if status.state == "unable_to_stop":
             return f"resource {spec.name} does not stop"
-        if fact.awaits_check:
-            return f"the health check of resource {spec.name} {check_words(spec, fact)}"
-        if fact.state == "starting" and fact.detail == CREATING:
+        if status.awaits_check:
+            return f"the health check of resource {spec.name} {check_words(spec, status)}"
+        if status.state == "starting" and status.detail == CREATING:
             return f"resource {spec.name}: {CREATING}"
-        if fact.state == "starting" and (fact.restarts or fact.retries) and fact.last_failure:
-            return f"resource {spec.name} had failed: {fact.last_failure}"
+        if status.state == "starting" and (status.restarts or status.retries) and status.last_failure:
+            return f"resource {spec.name} had failed: {status.last_failure}"
     return ""
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import read_store
-from quorate.control.execution.group_state import resource_fact
+from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.lookup import find_resource, require
 from quorate.control.execution.read_context import as_of, utc_text
 from quorate.core.cluster_view import ClusterView
@@ -35,9 +35,9 @@ async def list_job_runs(context: Context, name: str) -> JobRunList:
 
 def _runs_now(view: ClusterView, spec: ResourceSpec, run: JobRun) -> bool:
     """Return True if the run has not finished, and the resource has stayed online on its node since it started."""
-    fact, assignment = resource_fact(view, spec), view.assignments.get(spec.group)
+    status, assignment = resource_status(view, spec), view.assignments.get(spec.group)
     owner = node_name(view, assignment.record.owner) if assignment is not None else ""
-    return not run.ended_s and owner == run.node and fact.state == "online" and fact.changed_at_s <= run.began_s
+    return not run.ended_s and owner == run.node and status.state == "online" and status.changed_at_s <= run.began_s
 
 
 def _view(run: JobRun, *, runs: bool) -> JobRunView:

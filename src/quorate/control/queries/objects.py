@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import assert_never
 
-from quorate.control.execution.group_state import assignment_of, shown_fact, state_of, state_of_resource
+from quorate.control.execution.group_state import assignment_of, shown_status, state_of, state_of_resource
 from quorate.control.execution.list_part import WHOLE_LIST, ListPart, choose_by_name
 from quorate.control.execution.lookup import (
     find_group_or_copy,
@@ -163,7 +163,7 @@ def view_node(context: ReadContext, node: int, *, with_defaults: bool = False) -
 
 def view_resource(view: ClusterView, spec: ResourceSpec) -> ResourceView:
     """Return the state and the settings of one resource."""
-    fact = shown_fact(view, spec)
+    status = shown_status(view, spec)
     assignment = assignment_of(view, spec.group)
     members = view.resources_of.get(spec.group, {})
     group = view.groups.get(spec.group)
@@ -185,20 +185,20 @@ def view_resource(view: ClusterView, spec: ResourceSpec) -> ResourceView:
         type=spec.type,
         group=group.record.name if group else spec.group,
         state=state_of_resource(view, spec),
-        reported=fact.state if fact.state != shown_state(fact.state) else "",
+        reported=status.state if status.state != shown_state(status.state) else "",
         desired_state="online" if should_be_online(spec, view.intent(spec.group)) else "offline",
         owner=node_name(view, assignment.owner) if assignment else "",
-        detail=fact.detail,
-        health_check=check_words(spec, fact),
-        restarts=fact.restarts_made,
+        detail=status.detail,
+        health_check=check_words(spec, status),
+        restarts=status.restarts_made,
         failures=failure_counts(view, spec),
-        changed_at=utc_text(fact.changed_at_s) if fact.changed_at_s else "",
-        last_failure=fact.last_failure,
-        failed_at=utc_text(fact.failed_at_s) if fact.failed_at_s else "",
-        restart_at=utc_text(fact.restart_at_s) if fact.restart_at_s else "",
-        retry_at=utc_text(fact.retry_at_s) if fact.retry_at_s else "",
-        start_ms=fact.start_ms,
-        stop_ms=fact.stop_ms,
+        changed_at=utc_text(status.changed_at_s) if status.changed_at_s else "",
+        last_failure=status.last_failure,
+        failed_at=utc_text(status.failed_at_s) if status.failed_at_s else "",
+        restart_at=utc_text(status.restart_at_s) if status.restart_at_s else "",
+        retry_at=utc_text(status.retry_at_s) if status.retry_at_s else "",
+        start_ms=status.start_ms,
+        stop_ms=status.stop_ms,
         flags=resource_flags(view, spec),
         starts_after=tuple(sorted(members[entry].name for entry in spec.starts_after if entry in members)),
         depends_on=format_dependency(spec.depends_on, lambda entry: members[entry].name if entry in members else entry),

@@ -15,7 +15,7 @@ from quorate.model import keys
 from quorate.model.base import Damaged, LocalValue, decode
 from quorate.model.membership import CoordinatorRecord, JoinRequest, MemberRecord, Proof
 from quorate.model.records import Change, Guard, KeyValue, Position, Unchanged
-from quorate.model.topology import PathsFact
+from quorate.model.topology import PathsStatus
 
 T = TypeVar("T")
 
@@ -41,7 +41,7 @@ class AuthorityView:
         self.coordinator: Known[CoordinatorRecord] | None = None
         self.members: dict[int, Known[MemberRecord]] = {}
         self.joins: dict[int, Known[JoinRequest]] = {}
-        self.paths: dict[int, Known[PathsFact]] = {}
+        self.paths: dict[int, Known[PathsStatus]] = {}
         """For each node: which peers it hears on which network, as it last wrote to the store."""
         self.listed: dict[int, int] = {}
         """The cluster's nodes, each with the revision of its spec. Evicted nodes are not listed."""
@@ -97,9 +97,9 @@ class AuthorityView:
             self._put(self.members, int(key.removeprefix(keys.MEMBER)), key, value, MemberRecord, revision)
         elif key.startswith(keys.JOIN):
             self._put(self.joins, int(key.removeprefix(keys.JOIN)), key, value, JoinRequest, revision)
-        elif key.startswith(keys.FACT) and key.endswith(keys.PATHS):
-            node = int(key.removeprefix(keys.FACT).removesuffix(keys.PATHS))
-            self._put(self.paths, node, key, value, PathsFact, revision)
+        elif key.startswith(keys.STATUS) and key.endswith(keys.PATHS):
+            node = int(key.removeprefix(keys.STATUS).removesuffix(keys.PATHS))
+            self._put(self.paths, node, key, value, PathsStatus, revision)
         elif key.startswith(keys.SPEC_NODE):
             node = int(key.removeprefix(keys.SPEC_NODE))
             self.listed.pop(node, None)
@@ -189,6 +189,6 @@ class AuthorityView:
 
 def _is_of_authority(key: str) -> bool:
     """Return True for the few keys that this view tracks. Their revisions are remembered even after a deletion."""
-    if key.startswith(keys.FACT):
+    if key.startswith(keys.STATUS):
         return key.endswith(keys.PATHS) and key.count("/") == 2
     return key.startswith((keys.COORDINATOR, keys.MEMBER, keys.JOIN, keys.SPEC_NODE))

@@ -6,7 +6,7 @@ The purpose routes the outcome to its handler. At most one request per purpose i
 from __future__ import annotations
 
 from quorate.model.base import LocalValue
-from quorate.model.keys import FactKind
+from quorate.model.keys import StatusKind
 
 
 class Join(LocalValue):
@@ -121,7 +121,7 @@ class ReportReplica(LocalValue):
 class ReportNode(LocalValue):
     """Writes a status record of this node."""
 
-    kind: FactKind
+    kind: StatusKind
 
 
 class ClearStopping(LocalValue):

@@ -107,9 +107,9 @@ def _lost_at_s(view: ClusterView, now: Assignment, node: int) -> float:
 def _failed_at_s(view: ClusterView, now: Assignment, node: int, resource: str) -> float:
     """Return when the resource with this name last failed on the node before the assignment; 0.0 if that is unknown."""
     known, members = view.facts.get((node, now.group)), view.resources_of.get(now.group, {})
-    facts = known.record.resources.items() if known is not None else ()
+    statuses = known.record.resources.items() if known is not None else ()
     return _before(
-        next((f.failed_at_s for own, f in facts if own in members and members[own].name == resource), 0), now
+        next((f.failed_at_s for own, f in statuses if own in members and members[own].name == resource), 0), now
     )
 
 

@@ -12,7 +12,7 @@ from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words, node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.copies import copy_id
-from quorate.model.resources.workload import GroupSpec, Reason, ResourceFact, should_be_online, wants_online
+from quorate.model.resources.workload import GroupSpec, Reason, ResourceStatus, should_be_online, wants_online
 from quorate.model.shown_text import counted
 
 
@@ -74,8 +74,8 @@ def describe_copies(view: ClusterView, group: GroupSpec, wall_s: float = 0.0) ->
 
 def _is_broken(view: ClusterView, copy: str) -> bool:
     """Return True if an instance does not work, and is not just starting or stopping."""
-    health, fact = health_of(view, copy), view.fact(view.assignments[copy].record)
-    reports = fact.resources.values() if fact is not None and health != "works" else ()
+    health, status = health_of(view, copy), view.group_status(view.assignments[copy].record)
+    reports = status.resources.values() if status is not None and health != "works" else ()
     return health == "failed" or any(one.awaits_node_check or (one.awaits_check and one.failures) for one in reports)
 
 
@@ -84,7 +84,7 @@ def withdrawal_words(view: ClusterView, name: str, why: Reason) -> str:
     return f"resource {name} is withdrawn: {in_words(view, why)}"
 
 
-def _error_of(report: ResourceFact) -> str:
+def _error_of(report: ResourceStatus) -> str:
     if report.awaits_check:
         problem = (report.flags.check.problem if report.flags.check is not None else "") or report.last_failure
         return f"its health check does not pass: {problem}" if problem else "its health check has not passed yet"
@@ -95,12 +95,12 @@ def _error_of(report: ResourceFact) -> str:
 
 def _trouble(view: ClusterView, group: GroupSpec, copy: str, waits: list[Reason]) -> str:
     now = view.assignments[copy].record
-    fact, members = view.fact(now), view.resources_of[copy]
+    status, members = view.group_status(now), view.resources_of[copy]
     if stopped := [
         spec.name for spec in members.values() if spec.critical and not should_be_online(spec, view.intent(copy))
     ]:
         return f"resource {stopped[0]} is stopped on request"
-    for resource, report in fact.resources.items() if fact is not None else ():
+    for resource, report in status.resources.items() if status is not None else ():
         if resource in members and report.withdrawn is not None and report.awaits_node_check:
             return withdrawal_words(view, members[resource].name, report.withdrawn)
         if resource in members and (detail := _error_of(report)):

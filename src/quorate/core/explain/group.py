@@ -47,11 +47,11 @@ from quorate.model.messages.message import with_kind
 from quorate.model.resources.copies import stored_id
 from quorate.model.resources.workload import (
     Assignment,
-    GroupFact,
     GroupSpec,
+    GroupStatus,
     Reason,
-    ResourceFact,
     ResourceSpec,
+    ResourceStatus,
     should_be_online,
     wants_online,
 )
@@ -342,10 +342,10 @@ def _explain_resources(
     if (waits_for_data := waits_for_first_data(view, assignment)) is not None:
         sentences.append(in_words(view, waits_for_data))
         remedies += steps_to_first_data(view, group, waits_for_data)
-    fact = view.fact(assignment)
+    status = view.group_status(assignment)
     movable = place(placement_state, group, "move", without=frozenset({assignment.owner})).best is not None
     for resource in view.resources_of[group.id].values():
-        state = fact.resources.get(resource.id) if fact is not None else None
+        state = status.resources.get(resource.id) if status is not None else None
         if state is not None and state.awaits_check:
             sentences.append(f"the health check of resource {resource.name} {check_words(resource, state)}")
             otherwise = step_to_correct_check(view, resource, state)
@@ -367,7 +367,7 @@ def _explain_resources(
             f"quorate node resume {owner}" + (f", or quorate group move {shlex.quote(name)}" if movable else "")
         )
     remedies += _steps_for_unfit_owner(placement_state, group, assignment.owner) if sentences else []
-    sentences += _explain_failover_limit(placement_state, group, assignment, fact, remedies, resource_steps)
+    sentences += _explain_failover_limit(placement_state, group, assignment, status, remedies, resource_steps)
 
 
 def _explain_replicas(
@@ -424,9 +424,9 @@ def _explain_failed_stops(
     """Explain which resources do not stop, so that the group can neither move nor start again."""
     if assignment is None:
         return
-    fact, owner = view.fact(assignment), shlex.quote(node_name(view, assignment.owner))
+    status, owner = view.group_status(assignment), shlex.quote(node_name(view, assignment.owner))
     for resource in view.resources_of.get(group.id, {}).values():
-        state = fact.resources.get(resource.id) if fact is not None else None
+        state = status.resources.get(resource.id) if status is not None else None
         if state is not None and state.state == "unable_to_stop":
             sentence = (
                 f"resource {resource.name} does not stop, so the group cannot move or start again: {state.detail}"
@@ -451,7 +451,7 @@ def _explain_resource(
     view: ClusterView,
     group: GroupSpec,
     resource: ResourceSpec,
-    state: ResourceFact | None,
+    state: ResourceStatus | None,
     wall_s: float,
     *,
     movable: bool,
@@ -498,7 +498,7 @@ def _explain_resource(
     return tuple(told), steps
 
 
-def _resource_words(view: ClusterView, name: str, resource: str, group: str, state: ResourceFact | None) -> str:
+def _resource_words(view: ClusterView, name: str, resource: str, group: str, state: ResourceStatus | None) -> str:
     if state is None:
         return f"the owner has not reported the state of resource {name} yet"
     words = f"resource {name} {state_words(state.state)}"
@@ -506,7 +506,9 @@ def _resource_words(view: ClusterView, name: str, resource: str, group: str, sta
         words += f" after {counted(state.restarts_made, 'restart')}"
     if detail := state.detail or (state.last_failure if state.restarts else ""):
         words += f": {detail.removesuffix('.')}"
-    missing = missing_providers(view, view.resources_of[group][resource], view.fact(view.assignments[group].record))
+    missing = missing_providers(
+        view, view.resources_of[group][resource], view.group_status(view.assignments[group].record)
+    )
     if missing:
         words += f", waiting for resource {missing}"
     return words
@@ -516,13 +518,13 @@ def _explain_failover_limit(
     placement_state: PlacementState,
     group: GroupSpec,
     assignment: Assignment,
-    fact: GroupFact | None,
+    status: GroupStatus | None,
     remedies: list[str],
     resource_steps: dict[str, tuple[str, ...]],
 ) -> list[str]:
     """If the owner has given up the group, explain why the group stays there anyway."""
     view = placement_state.view
-    if reason_to_leave(fact, view.intent(group.id)) is None or is_copy(group.id):
+    if reason_to_leave(status, view.intent(group.id)) is None or is_copy(group.id):
         return []
     sentences: list[str] = []
     limit = failover_limit(view, group)

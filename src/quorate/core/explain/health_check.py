@@ -10,42 +10,42 @@ from quorate.model.problems import Problem, warning
 from quorate.model.resources.copies import stored_id
 from quorate.model.resources.health_check import CheckResult
 from quorate.model.resources.probation import check_id_of
-from quorate.model.resources.workload import ResourceFact, ResourceSpec
+from quorate.model.resources.workload import ResourceSpec, ResourceStatus
 
 
-def check_result(spec: ResourceSpec, fact: ResourceFact) -> CheckResult | None:
+def check_result(spec: ResourceSpec, status: ResourceStatus) -> CheckResult | None:
     """Return the result of the resource's current health check; None if the owner has not reported one."""
-    result = fact.flags.check
+    result = status.flags.check
     return result if result is not None and result.check_id == check_id_of(spec) else None
 
 
-def check_words(spec: ResourceSpec, fact: ResourceFact) -> str:
+def check_words(spec: ResourceSpec, status: ResourceStatus) -> str:
     """Return the state of the health check as a phrase that can follow its name; empty if there is no check."""
-    result = check_result(spec, fact)
+    result = check_result(spec, status)
     if not spec.health_check:
         return ""
     if result is None:
-        return "has not been tried since the start" if fact.state == "online" else ""
+        return "has not been tried since the start" if status.state == "online" else ""
     if result.state == "passing":
         return "passes"
-    if not fact.check_is_proven:
+    if not status.check_is_proven:
         return f"has never passed, so it only warns: {result.problem}"
     return f"fails: {result.problem}" if result.has_passed else f"has not passed since the start: {result.problem}"
 
 
-def step_to_correct_check(view: ClusterView, spec: ResourceSpec, fact: ResourceFact) -> str:
+def step_to_correct_check(view: ClusterView, spec: ResourceSpec, status: ResourceStatus) -> str:
     """Return what to do about a health check that has never passed."""
     name = view.resource_name(view.resources[stored_id(spec.id)].record)  # all instances have the same settings
-    command, result = f"quorate resource set {shlex.quote(name)}", check_result(spec, fact)
+    command, result = f"quorate resource set {shlex.quote(name)}", check_result(spec, status)
     if result is not None and result.problem.startswith(f"user {spec.health_check_user}: "):
         return f"create the user on every node, or choose another one: {command} --health-check-user USER"
     return f"if the resource works, correct the check: {command} --health-check CHECK"
 
 
-def check_warnings(view: ClusterView, spec: ResourceSpec, fact: ResourceFact) -> list[Problem]:
+def check_warnings(view: ClusterView, spec: ResourceSpec, status: ResourceStatus) -> list[Problem]:
     """Return a warning if the health check of an online resource has never passed, and its last attempt failed."""
-    result = check_result(spec, fact)
-    if result is None or result.state == "passing" or fact.check_is_proven:
+    result = check_result(spec, status)
+    if result is None or result.state == "passing" or status.check_is_proven:
         return []
     return [
         warning(
@@ -54,7 +54,7 @@ def check_warnings(view: ClusterView, spec: ResourceSpec, fact: ResourceFact) ->
             resource=view.resource_name(spec),
             check=spec.health_check,
             problem=result.problem,
-            steps=step_to_correct_check(view, spec, fact),
+            steps=step_to_correct_check(view, spec, status),
         )
     ]
 

@@ -115,11 +115,11 @@ def _leaving_delay(
     """Return what delays a group that has to leave the node."""
     view = placement_state.view
     if now.phase == "stop":
-        fact = view.fact(now)
+        status = view.group_status(now)
         members = view.resources_of.get(spec.id, {})
         up = [
             members[r].name
-            for r, f in (fact.resources.items() if fact is not None else ())
+            for r, f in (status.resources.items() if status is not None else ())
             if r in members and f.state in {"online", "starting", "stopping", "unable_to_stop"}
         ]
         still = f", but {listed(sorted(up))} {'has' if len(up) == 1 else 'have'} not stopped yet" if up else ""

@@ -50,8 +50,8 @@ def start_wait(view: ClusterView, group: GroupSpec, wall_s: float) -> str:
     known = view.assignments.get(group.id)
     if known is None or known.record.phase != "run" or not wants_online(view.intent(group.id)):
         return ""
-    fact = view.fact(known.record)
-    if fact is not None and any(f.state != "offline" for f in fact.resources.values()):
+    status = view.group_status(known.record)
+    if status is not None and any(f.state != "offline" for f in status.resources.values()):
         return ""  # a start that has begun is never delayed
     wait = StartOrder(view, wall_s).wait_of(group)
     if wait is None:

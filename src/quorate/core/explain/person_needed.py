@@ -37,10 +37,14 @@ def steps_to_end_wait(view: ClusterView, group: GroupSpec, wall_s: float) -> lis
         return steps_without_replicas(view, group, now)
     if now.phase == "hold" and any(reason.code in BY_SETTING for reason in now.reasons):
         return [f"start it: quorate group start {name}"]
-    if view.owner_is_up(now) and view.fact(now) is None and wall_s - now.at_s >= NO_REPORT_S:
+    if view.owner_is_up(now) and view.group_status(now) is None and wall_s - now.at_s >= NO_REPORT_S:
         owner = with_kind(node_name(view, now.owner))
         return [f"{owner} does not react; see quorate status there, or reboot {owner}: systemctl reboot"]
-    if now.phase == "hold" or not view.owner_is_up(now) or reason_to_leave(view.fact(now), view.intent(group.id)):
+    if (
+        now.phase == "hold"
+        or not view.owner_is_up(now)
+        or reason_to_leave(view.group_status(now), view.intent(group.id))
+    ):
         placement = place(view, group, "failover", without=frozenset({now.owner}))
         closed = [why for why in placement.against if why.code in CLOSED_BY_ADMINISTRATOR]
         if placement.best is None and closed:
@@ -63,12 +67,12 @@ def steps_to_end_wait(view: ClusterView, group: GroupSpec, wall_s: float) -> lis
 
 def _stays_after_failure(view: ClusterView, group: GroupSpec, now: Assignment) -> bool:
     """Return True if the owner has no restarts left for a critical resource, and no failover will follow."""
-    fact, members = view.fact(now), view.resources_of.get(group.id, {})
-    if fact is None:
+    status, members = view.group_status(now), view.resources_of.get(group.id, {})
+    if status is None:
         return False
     is_forbidden = group.failover_threshold == 0 or failover_pause_s(view, group) == math.inf
     return any(
-        is_forbidden or members[own].restart_action != 2 or (one.retries and fact.gives_up is None)
-        for own, one in fact.resources.items()
+        is_forbidden or members[own].restart_action != 2 or (one.retries and status.gives_up is None)
+        for own, one in status.resources.items()
         if one.exhausted and one.state != "starting" and own in members and members[own].critical
     )

@@ -235,8 +235,8 @@ def steps_to_survive_voter_loss(view: ClusterView, wall_s: float) -> str:
 
 
 def _member_cannot_run(view: ClusterView, node: int) -> bool:
-    fact = view.store_member_fact(node)
-    return (fact is not None and fact.fails) or bool(installed_etcd_problems(view, node))
+    status = view.store_member_status(node)
+    return (status is not None and status.fails) or bool(installed_etcd_problems(view, node))
 
 
 def _wait_for_vote(who: str) -> str:

@@ -78,9 +78,9 @@ def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assi
 def _steps_to_accept_loss(view: ClusterView, group: GroupSpec, found: ReplicaAnswers) -> list[str]:
     """Return how the group can continue with data loss; empty if enough healthy replicas will soon report."""
     coming = {
-        node: fact.position
-        for node, fact in replica_statuses(view, found.spec.id).items()
-        if fact.is_intact(found.record.data) and not fact.problem
+        node: status.position
+        for node, status in replica_statuses(view, found.spec.id).items()
+        if status.is_intact(found.record.data) and not status.problem
     }
     if not missing_answers(found.record, {**coming, **found.positions}):
         return []

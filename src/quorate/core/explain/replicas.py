@@ -65,11 +65,11 @@ def describe_replicas(view: ClusterView, group: str) -> DescribedReplicas | None
         return None
     now = known.record
     nodes = [node for node in sorted(view.nodes) if has_replica(view, spec, node)]
-    facts, stalls = replica_statuses(view, spec.id), dict(stalled_replicas(view, spec))
-    lags = facts[now.owner].details.lags if now.owner in facts and primary_runs(view, spec) else {}
+    statuses, stalls = replica_statuses(view, spec.id), dict(stalled_replicas(view, spec))
+    lags = statuses[now.owner].details.lags if now.owner in statuses and primary_runs(view, spec) else {}
 
     def describe(node: int) -> DescribedReplica:
-        name, details = node_name(view, node), facts[node].details if node in facts else NO_DETAILS
+        name, details = node_name(view, node), statuses[node].details if node in statuses else NO_DETAILS
         role = _role(view, spec, now, record.record, node)
         return DescribedReplica(
             node=name,
@@ -84,7 +84,7 @@ def describe_replicas(view: ClusterView, group: str) -> DescribedReplicas | None
         acknowledged=_acknowledged(view, spec, now, record.record.durability[-1].setting),
         commits_wait=waiting_commits(view, spec) is not None,
         backups=next(
-            filter(None, (facts[node].details.backups for node in (now.owner, *nodes) if node in facts)), None
+            filter(None, (statuses[node].details.backups for node in (now.owner, *nodes) if node in statuses)), None
         ),
         replicas=tuple(map(describe, nodes)),
     )
@@ -92,8 +92,8 @@ def describe_replicas(view: ClusterView, group: str) -> DescribedReplicas | None
 
 def failing_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, str], ...]:
     """Return each node whose replica of a resource has a lasting problem or is stalled, with the reason."""
-    facts, stalls = sorted(replica_statuses(view, spec.id).items()), dict(stalled_replicas(view, spec))
-    problems = ((node, fact.problem or stalls.get(node, "")) for node, fact in facts)
+    statuses, stalls = sorted(replica_statuses(view, spec.id).items()), dict(stalled_replicas(view, spec))
+    problems = ((node, status.problem or stalls.get(node, "")) for node, status in statuses)
     return tuple((node, problem) for node, problem in problems if problem and has_replica(view, spec, node))
 
 
@@ -101,9 +101,9 @@ def backup_problems(view: ClusterView, group: str) -> dict[str, list[str]]:
     """Return each problem with the backups of a group, with the names of the nodes that have it."""
     spec, found = replicated_resource(view, group), dict[str, list[str]]()
     if spec is not None:
-        for node, fact in sorted(replica_statuses(view, spec.id).items()):
-            if fact.details.backup_problem and has_replica(view, spec, node):
-                found.setdefault(fact.details.backup_problem, []).append(node_name(view, node))
+        for node, status in sorted(replica_statuses(view, spec.id).items()):
+            if status.details.backup_problem and has_replica(view, spec, node):
+                found.setdefault(status.details.backup_problem, []).append(node_name(view, node))
     return found
 
 
@@ -113,17 +113,19 @@ def stalled_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, 
     if assignment is None or not primary_runs(view, spec):
         return ()
     return tuple(
-        (node, fact.problem or fact.details.stall)
-        for node, fact in sorted(replica_statuses(view, spec.id).items())
+        (node, status.problem or status.details.stall)
+        for node, status in sorted(replica_statuses(view, spec.id).items())
         if node != assignment.record.owner and has_replica(view, spec, node) and is_stalled(view, spec, node)
     )
 
 
 def pending_changes(view: ClusterView, spec: ResourceSpec) -> dict[int, tuple[str, ...]]:
     """Return the changes that wait for a restart, for each node that has any."""
-    facts = sorted(replica_statuses(view, spec.id).items())
+    statuses = sorted(replica_statuses(view, spec.id).items())
     return {
-        node: fact.details.pending for node, fact in facts if fact.details.pending and has_replica(view, spec, node)
+        node: status.details.pending
+        for node, status in statuses
+        if status.details.pending and has_replica(view, spec, node)
     }
 
 
@@ -147,11 +149,11 @@ def copying_nodes(view: ClusterView, group: str) -> list[int]:
 def _role(view: ClusterView, spec: ResourceSpec, now: Assignment, record: ReplicationRecord, node: int) -> ReplicaRole:
     if node not in view.authority.up():
         return "node_down"
-    fact = view.replicas.get(spec.id, {}).get(node)
+    status = view.replicas.get(spec.id, {}).get(node)
     latest = record.durability[-1]
     if node == latest.primary == now.owner and now.phase != "choose":
         return "primary"
-    if fact is None or not fact.record.complete or fact.record.data != record.data or node in record.incomplete:
+    if status is None or not status.record.complete or status.record.data != record.data or node in record.incomplete:
         return "incomplete"
     if now.phase == "choose":
         found = replica_answers(view, now)

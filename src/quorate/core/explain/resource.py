@@ -22,9 +22,9 @@ from quorate.model.maintenance import ResourceMaintenance
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import (
     Assignment,
-    GroupFact,
-    ResourceFact,
+    GroupStatus,
     ResourceSpec,
+    ResourceStatus,
     should_be_online,
 )
 from quorate.model.shown_text import counted, time_span, times
@@ -44,12 +44,12 @@ class ResourceExplanation(LocalValue):
     what_would_help: tuple[str, ...]
 
 
-def missing_providers(view: ClusterView, resource: ResourceSpec, fact: GroupFact | None) -> str:
+def missing_providers(view: ClusterView, resource: ResourceSpec, status: GroupStatus | None) -> str:
     """Return the names of the resources that a resource depends on and that are not online, as text."""
     members = view.resources_of.get(resource.group, {})
 
     def is_online(entry: str) -> bool:
-        known = fact.resources.get(entry) if fact is not None else None
+        known = status.resources.get(entry) if status is not None else None
         return known is not None and known.state == "online"
 
     missing = [part for part in resource.depends_on if not any(is_online(entry) for entry in part)]
@@ -60,8 +60,8 @@ def explain_resource(view: ClusterView, resource: ResourceSpec, decision_time: D
     """Explain why the resource is in its state, what it waits for, and what happens if it fails again."""
     known = view.assignments.get(resource.group)
     now = known.record if known is not None else None
-    fact = _last_report(view, now) if now is not None else None
-    state = fact.resources.get(resource.id) if fact is not None else None
+    status = _last_report(view, now) if now is not None else None
+    state = status.resources.get(resource.id) if status is not None else None
     group = view.groups[resource.group].record.name if resource.group in view.groups else resource.group
     wanted = should_be_online(resource, view.intent(resource.group))
     remedies: list[str] = []
@@ -80,14 +80,14 @@ def explain_resource(view: ClusterView, resource: ResourceSpec, decision_time: D
         group,
         state.detail if state is not None else "",
         tuple(why),
-        tuple(_waits(view, resource, now, fact, decision_time, remedies, wanted=wanted)),
+        tuple(_waits(view, resource, now, status, decision_time, remedies, wanted=wanted)),
         tuple(_if_it_fails(view, resource, state, decision_time)),
         tuple(_failures(view, resource, state.detail if state is not None else "")),
         tuple(dict.fromkeys(remedies)),
     )
 
 
-def _last_report(view: ClusterView, now: Assignment) -> GroupFact | None:
+def _last_report(view: ClusterView, now: Assignment) -> GroupStatus | None:
     """Return the owner's last status of the group if the owner is up, even from before the *stop* assignment."""
     known = view.facts.get((now.owner, now.group))
     is_valid = known is not None and known.record.incarnation == now.incarnation and view.owner_is_up(now)
@@ -99,7 +99,7 @@ def _why(
     resource: ResourceSpec,
     group: str,
     now: Assignment | None,
-    state: ResourceFact | None,
+    state: ResourceStatus | None,
     remedies: list[str],
     *,
     wanted: bool,
@@ -159,14 +159,14 @@ def _waits(
     view: ClusterView,
     resource: ResourceSpec,
     now: Assignment | None,
-    fact: GroupFact | None,
+    status: GroupStatus | None,
     decision_time: DecisionTime,
     remedies: list[str],
     *,
     wanted: bool,
 ) -> list[str]:
     """Return what prevents the resource from reaching its desired state."""
-    state = fact.resources.get(resource.id) if fact is not None else None
+    state = status.resources.get(resource.id) if status is not None else None
     if now is not None and now.is_moving:
         return ["its group is moving" + (f" to {node_name(view, now.to)}" if now.to else "")]
     if not wanted or now is None or not view.owner_is_up(now):
@@ -182,7 +182,7 @@ def _waits(
         return ["its group is on hold"]
     if state is not None and state.withdrawn is not None:
         sentences.append(withdrawal_words(view, resource.name, state.withdrawn))
-    missing = missing_providers(view, resource, fact)
+    missing = missing_providers(view, resource, status)
     if missing:
         sentences.append(f"it depends on {missing}, which is not online")
     if view.node_intent(now.owner).paused:
@@ -200,14 +200,14 @@ def _waits(
     return sentences
 
 
-def planned_restart(resource: ResourceSpec, state: ResourceFact, wall_s: float) -> str:
+def planned_restart(resource: ResourceSpec, state: ResourceStatus, wall_s: float) -> str:
     """Return which restart of a failed resource is next, and when it is due."""
     left_s = max(state.restart_at_s - wall_s, 0)
     return f"restart {state.restarts} of {resource.restart_threshold}, which is due in {time_span(left_s)}"
 
 
 def _if_it_fails(
-    view: ClusterView, resource: ResourceSpec, state: ResourceFact | None, decision_time: DecisionTime
+    view: ClusterView, resource: ResourceSpec, state: ResourceStatus | None, decision_time: DecisionTime
 ) -> list[str]:
     """Return what the restart policy of the resource does after the next failure."""
     sentences: list[str] = []

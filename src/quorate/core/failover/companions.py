@@ -74,8 +74,8 @@ def _bound_groups(state: PlacementState, group: GroupSpec, owner: int) -> list[G
 
 def _follows(state: PlacementState, group: GroupSpec) -> bool:
     now = state.view.assignments[group.id].record
-    fact = state.view.fact(now)
-    is_locked = fact is not None and any(one.flags.locked for one in fact.resources.values())
+    status = state.view.group_status(now)
+    is_locked = status is not None and any(one.flags.locked for one in status.resources.values())
     stays = is_locked or group.locked_from_moving or in_maintenance(state.view, group.id, now.owner, state.wall_s)
     return group.affinity_enforced and now.phase == "run" and state.view.owner_is_up(now) and not stays
 

@@ -51,8 +51,8 @@ def may_be_active(view: ClusterView, now: Assignment) -> bool:
     """Return True unless it is proved that nothing runs under this assignment, and nothing will."""
     if not view.owner_is_up(now):
         return missing_proof(view, now.group) is not None
-    fact = view.fact(now)
-    return now.phase != "hold" or fact is None or not fact.stopped
+    status = view.group_status(now)
+    return now.phase != "hold" or status is None or not status.stopped
 
 
 def _end(
@@ -184,8 +184,8 @@ class _Copies:
             return barred
         if in_maintenance(view, now.group, node, self._time.wall_s) is not None:
             return None
-        fact = view.fact(now)
-        if fact is not None and all(one.state in STOPPED_STATES for one in fact.resources.values()):
+        status = view.group_status(now)
+        if status is not None and all(one.state in STOPPED_STATES for one in status.resources.values()):
             unfit = rule_against(self._state, group, node, demands(self._state, group, runs=False, room=False))
             if unfit is not None:
                 return unfit
@@ -207,9 +207,9 @@ class _Copies:
         tried = sum(now.cause == "resource_failed" for now in self._assignments)
         for now in running if spare else ():
             if health_of(view, now.group) == "failed" and tried < failover_limit(view, self._group):
-                fact = view.fact(now)
+                status = view.group_status(now)
                 # A configuration that has never worked anywhere is not tried on one node after the other.
-                if (fact is not None and fact.gives_up is not None) or working_nodes(view, self._group.id):
+                if (status is not None and status.gives_up is not None) or working_nodes(view, self._group.id):
                     self._end(now, Reason(code="copy_failed", node=now.owner, subject=self._group.name), failed=True)
                     return
             if (why := self._failed_check(now, spare[0].node)) is not None:

@@ -51,7 +51,7 @@ from quorate.core.placement.ranking import Mode
 from quorate.core.placement.readers import has_primary, reads_replicas
 from quorate.core.placement.state import PlacementState
 from quorate.model.base import replace
-from quorate.model.resources.workload import Assignment, GroupFact, GroupSpec, Reason, is_as_desired, wants_online
+from quorate.model.resources.workload import Assignment, GroupSpec, GroupStatus, Reason, is_as_desired, wants_online
 
 
 def decide(placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime) -> DecisionResult:
@@ -82,14 +82,14 @@ def _decide_placed_group(
         if missing_proof(view, group.id) is not None:
             return NO_CHANGE  # the proof is too weak: part of the group may still run on the lost owner (design §4)
         return maintenance_wait or after_loss(placement_state, group, now, decision_time)
-    fact = view.fact(now)
+    status = view.group_status(now)
     if now.phase == "stop":
-        return _decide_stopping_group(placement_state, group, now, fact, decision_time)
+        return _decide_stopping_group(placement_state, group, now, status, decision_time)
     found = _asked_to_leave(placement_state, group, now, decision_time) or maintenance_wait
     if found is not None:
         return found
     if now.phase == "hold":
-        return on_hold(placement_state, group, now, fact, decision_time)
+        return on_hold(placement_state, group, now, status, decision_time)
     for leave in (
         go_to_adopted_data,
         return_after_failed_move,
@@ -100,17 +100,17 @@ def _decide_placed_group(
     ):
         if (found := leave(placement_state, group, now, decision_time)) is not None:
             return found
-    if (why := reason_to_leave(fact, view.intent(group.id))) is not None:
+    if (why := reason_to_leave(status, view.intent(group.id))) is not None:
         fail_over = partial(_fail_over, placement_state, now, why, decision_time)
         return with_companions(placement_state, group, now, decision_time, fail_over, is_down=True) or NO_CHANGE
-    may_follow = group.needs_copy_of and _locked(view, group, fact) is None
+    may_follow = group.needs_copy_of and _locked(view, group, status) is None
     if may_follow and (found := follow_copies(placement_state, group, now, decision_time)) is not None:
         return found
-    if fact is None or not is_as_desired(view.resources_of.get(group.id, {}).values(), view.intent(group.id), fact):
+    if status is None or not is_as_desired(view.resources_of.get(group.id, {}).values(), view.intent(group.id), status):
         return NO_CHANGE
     if now.returns_to or now.failed_starts:
         return finish_successful_move(now)
-    if not wants_online(view.intent(group.id)) or _locked(view, group, fact) is not None:
+    if not wants_online(view.intent(group.id)) or _locked(view, group, status) is not None:
         return NO_CHANGE
     return (
         leave_failing_node(placement_state, group, now, decision_time)
@@ -167,14 +167,14 @@ def _place_new_group(placement_state: PlacementState, group: GroupSpec, decision
     )
 
 
-def _locked(view: ClusterView, group: GroupSpec, fact: GroupFact | None) -> Reason | None:
+def _locked(view: ClusterView, group: GroupSpec, status: GroupStatus | None) -> Reason | None:
     """Return the reason if a resource has locked its group against moves and stops (behaviours 03 §14.1).
 
     A lock protects work such as a backup. It does not prevent a failover after a failure.
     """
-    resource_facts = fact.resources if fact is not None else {}
+    resource_statuses = status.resources if status is not None else {}
     for resource in view.resources_of.get(group.id, {}).values():
-        known = resource_facts.get(resource.id)
+        known = resource_statuses.get(resource.id)
         if known is not None and known.flags.locked:
             return Reason(code="resource_locked", subject=resource.name, detail=known.flags.locked)
     return None
@@ -184,7 +184,7 @@ def _decide_stopping_group(
     placement_state: PlacementState,
     group: GroupSpec,
     now: Assignment,
-    fact: GroupFact | None,
+    status: GroupStatus | None,
     decision_time: DecisionTime,
 ) -> DecisionResult:
     """Decide whether a group that is stopping on its old owner can run on its new owner now."""
@@ -193,7 +193,7 @@ def _decide_stopping_group(
     if move is not None and move.cancels and now.cause == "moved":
         return cancel_move(placement_state, now, move, decision_time)
     # Until the old owner reports the stop, starting the group elsewhere could run it twice (split brain).
-    if fact is None or not fact.stopped:
+    if status is None or not status.stopped:
         return NO_CHANGE
     node, reasons = now.to, now.reasons
     found = placement_violation(placement_state, group, node)
@@ -233,7 +233,7 @@ def _asked_to_leave(
         why = Reason(code="node_evicted_soon", node=now.owner)
     if group.locked_from_moving and not node_intent.stopping and node_intent.eviction is None:
         return DecisionResult(waits=(why, Reason(code="locked_from_moving")))
-    locked = _locked(view, group, view.fact(now))
+    locked = _locked(view, group, view.group_status(now))
     if locked is not None and not node_intent.stopping and node_intent.eviction is None:
         return DecisionResult(waits=(why, locked))
     if not group.is_core and placement_state.drain_limit_reached(now.owner):
@@ -285,8 +285,8 @@ def _fail_over(
     if best is None:
         return DecisionResult(waits=(Reason(code="nowhere_to_go"), *against))
     stay = Reason(code="failed_there", node=now.owner, detail=now.incarnation)
-    fact = view.fact(now)
-    searches = fact is not None and fact.is_first_start
+    status = view.group_status(now)
+    searches = status is not None and status.is_first_start
     failed_starts = tuple(at for at in now.failed_starts if at in recent)
     made = replace(
         stop_assignment(now, best.node, "resource_failed", (why, best.reason), decision_time),

@@ -25,10 +25,10 @@ CREATING: Final = "its data are being prepared"
 
 def first_data_obstacle(view: ClusterView, spec: ResourceSpec, node: int) -> Reason | None:
     """Return why a resource must not be initialized on this node, from existing or new data; None if it may."""
-    facts, nodes = replica_statuses(view, spec.id), possible_nodes(view, spec)
-    found = [one for one in nodes if one in facts and facts[one].has_data]
+    statuses, nodes = replica_statuses(view, spec.id), possible_nodes(view, spec)
+    found = [one for one in nodes if one in statuses and statuses[one].has_data]
     # A node that cannot use the type never reports, and never replaces its data.
-    silent = [one for one in nodes if one not in facts and missing_type(view, one, (spec.type,)) is None]
+    silent = [one for one in nodes if one not in statuses and missing_type(view, one, (spec.type,)) is None]
     if silent or len(found) > 1:
         names = ", ".join(node_name(view, one) for one in silent or found)
         return Reason(code="data_unknown" if silent else "data_on_several_nodes", subject=spec.name, detail=names)
@@ -50,10 +50,10 @@ def creates_first_data(view: ClusterView, spec: ResourceSpec) -> bool:
     known = view.assignments.get(spec.group)
     if not spec.is_replicated or spec.id in view.replication or known is None or known.record.phase != "run":
         return False
-    now, facts = known.record, replica_statuses(view, spec.id)
+    now, statuses = known.record, replica_statuses(view, spec.id)
     if not should_be_online(spec, view.intent(spec.group)) or not view.owner_is_up(now):
         return False
-    if missing_type(view, now.owner, (spec.type,)) is not None or any(fact.problem for fact in facts.values()):
+    if missing_type(view, now.owner, (spec.type,)) is not None or any(status.problem for status in statuses.values()):
         return False
     why = first_data_obstacle(view, spec, now.owner)
     return why is None or (why.code == "data_unknown" and view.authority.up().keys() >= {*possible_nodes(view, spec)})
@@ -64,8 +64,8 @@ def first_data_fail(view: ClusterView, now: Assignment) -> bool:
     spec = replicated_resource(view, now.group)
     if spec is None or spec.id in view.replication or not should_be_online(spec, view.intent(now.group)):
         return False
-    fact, intent = replica_statuses(view, spec.id).get(now.owner), view.intents.get(now.group)
-    if fact is None or not fact.problem or first_data_obstacle(view, spec, now.owner) is not None:
+    status, intent = replica_statuses(view, spec.id).get(now.owner), view.intents.get(now.group)
+    if status is None or not status.problem or first_data_obstacle(view, spec, now.owner) is not None:
         return False
     changed = max(view.resources[spec.id].revision, intent.revision if intent is not None else 0)
     return view.replicas[spec.id][now.owner].revision > changed

@@ -40,5 +40,5 @@ def may_reset_for(view: ClusterView, node: int, group: str, wall_s: float) -> bo
 def _hangs_elsewhere(view: ClusterView, node: int) -> bool:
     """Return True if a disk also hangs on another node. No reset helps then, and several would cost the majority."""
     others = (known.record for known in view.assignments.values() if known.record.owner != node)
-    facts = (view.fact(now) for now in others if view.owner_is_up(now))
-    return any(one.flags.disk_hangs for fact in facts if fact is not None for one in fact.resources.values())
+    statuses = (view.group_status(now) for now in others if view.owner_is_up(now))
+    return any(one.flags.disk_hangs for status in statuses if status is not None for one in status.resources.values())

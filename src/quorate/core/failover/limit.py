@@ -14,16 +14,16 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.group_run.restart_policy import FIRST_RETRY_S, retry_pause_s
 from quorate.model.resources.resource_type import NEVER_MS
-from quorate.model.resources.workload import Assignment, GroupFact, GroupIntent, GroupSpec, Reason, wants_online
+from quorate.model.resources.workload import Assignment, GroupIntent, GroupSpec, GroupStatus, Reason, wants_online
 
 PAUSES_KEPT: Final = 32
 """How many failovers beyond the limit are remembered. More would not lengthen the backoff."""
 
 
-def reason_to_leave(fact: GroupFact | None, intent: GroupIntent) -> Reason | None:
+def reason_to_leave(status: GroupStatus | None, intent: GroupIntent) -> Reason | None:
     """Return why the owner has given up the group; None if it has not, or if a newer request makes that obsolete."""
-    is_valid = fact is not None and fact.clear_failures == intent.clear_failures and wants_online(intent)
-    return fact.gives_up if fact is not None and is_valid else None
+    is_valid = status is not None and status.clear_failures == intent.clear_failures and wants_online(intent)
+    return status.gives_up if status is not None and is_valid else None
 
 
 def failover_limit(view: ClusterView, group: GroupSpec) -> int:

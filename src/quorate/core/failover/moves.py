@@ -78,8 +78,8 @@ def decide_move(
 
 def _cannot_start(placement_state: PlacementState, group: GroupSpec, now: Assignment) -> Reason | None:
     """Return the rule that forbids the owner to run the group; None if the owner may run it or a part of it runs."""
-    fact = placement_state.view.fact(now)
-    if fact is not None and any(one.state not in STOPPED_STATES for one in fact.resources.values()):
+    status = placement_state.view.group_status(now)
+    if status is not None and any(one.state not in STOPPED_STATES for one in status.resources.values()):
         return None
     found = placement_violation(placement_state, group, now.owner)
     return found if found is not None and found.code in BY_RULE else None
@@ -94,8 +94,8 @@ def leave_unfit_owner(
     starts the group, so no failure would move it. The move does not count as a failover.
     """
     view = placement_state.view
-    fact = view.fact(now)
-    if fact is None or any(one.state not in STOPPED_STATES for one in fact.resources.values()):
+    status = view.group_status(now)
+    if status is None or any(one.state not in STOPPED_STATES for one in status.resources.values()):
         return None
     if not wants_online(view.intent(group.id)):
         return None
@@ -145,13 +145,13 @@ def _failed_start(view: ClusterView, now: Assignment) -> Reason | None:
 
     Some failures cause no failover, for example that of a resource on probation. The group returns after these, too.
     """
-    fact, intent = view.fact(now), view.intent(now.group)
-    if (why := reason_to_leave(fact, intent)) is not None:
+    status, intent = view.group_status(now), view.intent(now.group)
+    if (why := reason_to_leave(status, intent)) is not None:
         return why
-    if fact is None or fact.clear_failures != intent.clear_failures:
+    if status is None or status.clear_failures != intent.clear_failures:
         return None
     for spec in view.resources_of.get(now.group, {}).values():
-        one = fact.resources.get(spec.id)
+        one = status.resources.get(spec.id)
         if one is None or one.is_spare or not (spec.critical and should_be_online(spec, intent)):
             continue
         if one.state == "cannot_here" or (one.exhausted and one.state in FAILED_STATES):

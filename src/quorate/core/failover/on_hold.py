@@ -14,7 +14,7 @@ from quorate.core.failover.decision import NO_CHANGE, Decision, DecisionResult, 
 from quorate.core.placement.choose import choose
 from quorate.core.placement.preemption import room_for
 from quorate.core.placement.state import PlacementState
-from quorate.model.resources.workload import Assignment, GroupFact, GroupSpec, Reason, wants_online
+from quorate.model.resources.workload import Assignment, GroupSpec, GroupStatus, Reason, wants_online
 
 BY_SETTING: Final = frozenset({"priority_zero", "cold_start_off", "all_stay_offline"})
 """The reasons for a hold that a setting caused. Such a hold ends only when a user starts the group."""
@@ -48,7 +48,7 @@ def on_hold(
     placement_state: PlacementState,
     group: GroupSpec,
     now: Assignment,
-    fact: GroupFact | None,
+    status: GroupStatus | None,
     decision_time: DecisionTime,
 ) -> DecisionResult:
     """Start a group on hold whose owner is up, as soon as a node can take it and no setting forbids the start."""
@@ -62,7 +62,7 @@ def on_hold(
     setting = next((reason for reason in now.reasons if reason.code in BY_SETTING), None)
     if setting is not None and not by_hand:
         return DecisionResult(waits=(setting,))
-    if fact is None or not fact.stopped:
+    if status is None or not status.stopped:
         return NO_CHANGE  # the owner must report the stop first, or the group could run on two nodes
     best, against = choose(placement_state, group, "place", owner=now.owner)
     if best is None:

@@ -80,8 +80,8 @@ def leave_lost_data(
     spec, why = replicated_resource(view, group.id), primary_data_lost(view, now)
     if spec is None or why is None or not should_be_online(spec, view.intent(group.id)):
         return None
-    fact = view.fact(now)
-    if fact is None or (spec.id in fact.resources and fact.resources[spec.id].state in {"starting", "online"}):
+    status = view.group_status(now)
+    if status is None or (spec.id in status.resources and status.resources[spec.id].state in {"starting", "online"}):
         return None
     best, _ = choose(placement_state, group, "failover", owner=now.owner, without=frozenset({now.owner}))
     to = best.node if best is not None else now.owner

@@ -11,7 +11,7 @@ from quorate.core.placement.replicas import has_replica
 from quorate.core.reasons import node_name
 from quorate.core.replication.choice import MissingAnswers, answers, missing_answers
 from quorate.model.base import LocalValue
-from quorate.model.resources.replication import Position, ReplicaFact, ReplicationRecord
+from quorate.model.resources.replication import Position, ReplicaStatus, ReplicationRecord
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec
 
 ANSWER_WITHIN_S: Final = 30.0
@@ -61,10 +61,10 @@ def late_answers_until_s(
     view: ClusterView, now: Assignment, found: ReplicaAnswers, decision_time: DecisionTime
 ) -> float:
     """Return the wall-clock deadline for replicas that are up but have not reported; 0.0 if there are none."""
-    up, facts = view.authority.up(), view.replicas.get(found.spec.id, {})
+    up, statuses = view.authority.up(), view.replicas.get(found.spec.id, {})
     silent = (
         node
-        for node, known in facts.items()
+        for node, known in statuses.items()
         if node in up
         and node not in found.positions
         and has_replica(view, found.spec, node)
@@ -84,8 +84,8 @@ def awaits_members(view: ClusterView, found: ReplicaAnswers, cause: str) -> bool
     members = {node for one in found.record.durability[-1:] for node in one.setting.members}
     members |= {one.primary for one in found.record.durability[-1:] if cause in {"moved", "drained", "failback"}}
     return any(
-        node in members and node not in found.positions and fact.is_intact(found.record.data)
-        for node, fact in replica_statuses(view, found.spec.id).items()
+        node in members and node not in found.positions and status.is_intact(found.record.data)
+        for node, status in replica_statuses(view, found.spec.id).items()
     )
 
 
@@ -101,8 +101,8 @@ def nodes_that_lost_data(view: ClusterView, spec: ResourceSpec) -> tuple[int, ..
     known = view.replication.get(spec.id)
     return tuple(
         node
-        for node, fact in sorted(replica_statuses(view, spec.id).items())
-        if known is not None and known.record.relies_on(node) and not fact.is_intact(known.record.data)
+        for node, status in sorted(replica_statuses(view, spec.id).items())
+        if known is not None and known.record.relies_on(node) and not status.is_intact(known.record.data)
     )
 
 
@@ -114,7 +114,7 @@ def primary_data_lost(view: ClusterView, now: Assignment) -> Reason | None:
     return Reason(code="replica_data_lost", node=now.owner, subject=spec.name)
 
 
-def replica_statuses(view: ClusterView, resource: str) -> dict[int, ReplicaFact]:
+def replica_statuses(view: ClusterView, resource: str) -> dict[int, ReplicaStatus]:
     """Return the replica statuses of all nodes that are up, each from its current incarnation."""
     up = view.authority.up()
     return {

@@ -28,18 +28,18 @@ def predicted_answers(view: ClusterView, now: Assignment) -> Iterator[tuple[str,
         return
     record, primary = known.record, report_of_primary(view, spec)
     intact = {
-        node: fact
-        for node, fact in replica_statuses(view, spec.id).items()
-        if fact.is_intact(record.data) and has_replica(view, spec, node)
+        node: status
+        for node, status in replica_statuses(view, spec.id).items()
+        if status.is_intact(record.data) and has_replica(view, spec, node)
     }
     followers = primary.followers if primary is not None and view.owner_is_up(now) else ()
     current = {node for node in intact if record.relies_on(node) or node in followers}
     newest = max((intact[node].highest for node in current), default=())
     current = {node for node in current if not is_far_behind(view, spec, node)} or current
-    for node, fact in sorted(intact.items()):
-        position = newest if node in current else fact.highest[:1] if current else fact.highest
-        answer = replace(fact, number=now.number, position=position, highest=position, is_exact=True)
-        yield keys.fact_replica(node, spec.id), answer
+    for node, reported in sorted(intact.items()):
+        position = newest if node in current else reported.highest[:1] if current else reported.highest
+        answer = replace(reported, number=now.number, position=position, highest=position, is_exact=True)
+        yield keys.status_replica(node, spec.id), answer
 
 
 def groups_losing_required_replicas(before: ClusterView, after: ClusterView) -> tuple[str, ...]:
@@ -51,12 +51,12 @@ def groups_losing_required_replicas(before: ClusterView, after: ClusterView) -> 
 def delays(view: ClusterView, chosen: NewPrimary) -> Iterator[Reason]:
     """Yield what clients would wait for, before and after this choice is written."""
     spec, record = view.resources[chosen.resource].record, view.replication[chosen.resource].record
-    facts = replica_statuses(view, spec.id)
-    quick = {node: () for node, fact in facts.items() if fact.counts and not is_far_behind(view, spec, node)}
-    for node in sorted({node for one in missing_answers(record, quick) for node in one.nodes} & facts.keys()):
+    statuses = replica_statuses(view, spec.id)
+    quick = {node: () for node, status in statuses.items() if status.counts and not is_far_behind(view, spec, node)}
+    for node in sorted({node for one in missing_answers(record, quick) for node in one.nodes} & statuses.keys()):
         lag = lag_of(view, spec, node)
         if is_far_behind(view, spec, node):
-            state = "it is stalled" if facts[node].details.stall or lag is None else f"it is {lag.text} behind"
+            state = "it is stalled" if statuses[node].details.stall or lag is None else f"it is {lag.text} behind"
             yield Reason(code="failover_waits_for_replica", node=node, subject=spec.name, detail=state)
     setting = chosen.record.durability[-1].setting
     if sum(not is_stalled(view, spec, node) for node in setting.members) < spec.required_standbys:

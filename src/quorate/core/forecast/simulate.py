@@ -141,8 +141,8 @@ def _is_incomplete(view: ClusterView, group: str) -> bool:
     wanted = [spec for spec in view.resources_of.get(group, {}).values() if should_be_online(spec, intent)]
     if is_copy(group) or view.groups[group].record.has_copies:  # one working instance is enough
         return bool(wanted) and not is_copy(group) and not working_nodes(view, group)
-    fact = view.fact(known.record) if known is not None and view.owner_is_up(known.record) else None
-    return bool(wanted) and (fact is None or not is_as_desired(wanted, intent, fact))
+    status = view.group_status(known.record) if known is not None and view.owner_is_up(known.record) else None
+    return bool(wanted) and (status is None or not is_as_desired(wanted, intent, status))
 
 
 class _Run:
@@ -327,7 +327,7 @@ class _Run:
 
     def _carry_out_assignments(self, groups: Iterable[str]) -> None:
         """Let the live owners of these groups execute their assignments instantly."""
-        facts: list[tuple[str, Value]] = []
+        statuses: list[tuple[str, Value]] = []
         for group in sorted(groups):
             known = self.view.assignments.get(group)
             if known is None or group not in self.view.groups or not self.view.owner_is_up(known.record):
@@ -335,14 +335,14 @@ class _Run:
             now = known.record
             if has_nothing_to_do(self.view, now):
                 continue
-            facts.append((keys.fact_group(now.owner, group), self._carry_out(group, now)))
-        self._write(facts)
+            statuses.append((keys.status_group(now.owner, group), self._carry_out(group, now)))
+        self._write(statuses)
 
     def _carry_out(self, group: str, now: Assignment) -> Value:
         """Execute an assignment as its owner would, and return the owner's final status of the group."""
-        fact, done = simulate_assignment(self.view, now, self.decision_time.wall_s)
+        status, done = simulate_assignment(self.view, now, self.decision_time.wall_s)
         self.steps += [ForecastStep(group, one.what, now.owner, now.owner, resources=one.resources) for one in done]
-        return fact
+        return status
 
     def _write(self, records: Iterable[tuple[str, Value | None]]) -> None:
         revision = self.view.position.revision + 1

@@ -18,7 +18,7 @@ from quorate.core.group_run.resource_maintenance import maintained
 from quorate.core.group_run.run import GroupRun
 from quorate.core.group_run.withdrawal import withdrawal_of
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.workload import Assignment, GroupFact, ResourceState, should_be_online
+from quorate.model.resources.workload import Assignment, GroupStatus, ResourceState, should_be_online
 
 MAX_ROUNDS: Final = 10_000
 """The maximum number of simulated steps for one group. A chain of dependencies takes one step per resource."""
@@ -38,31 +38,33 @@ def has_nothing_to_do(view: ClusterView, now: Assignment) -> bool:
 
     This is only a fast path. The result can be False although the owner would do nothing.
     """
-    fact = view.fact(now)
+    status = view.group_status(now)
     members, intent = view.resources_of.get(now.group, {}), view.intent(now.group)
-    if fact is None or fact.resources.keys() != members.keys() or fact.clear_failures != intent.clear_failures:
+    if status is None or status.resources.keys() != members.keys() or status.clear_failures != intent.clear_failures:
         return False
     if now.phase != "run":
-        return fact.stopped
-    asked = any(one.number == now.number and _answered(fact, r) != one.id for r, one in intent.fail.items())
+        return status.stopped
+    asked = any(one.number == now.number and _answered(status, r) != one.id for r, one in intent.fail.items())
     return not asked and all(
         known.state == ("online" if should_be_online(members[r], intent) else "offline") and not known.flags.embedded
-        for r, known in fact.resources.items()
+        for r, known in status.resources.items()
         if not known.is_spare
     )
 
 
-def _answered(fact: GroupFact, resource: str) -> str:
-    return fact.resources[resource].fail_request if resource in fact.resources else ""
+def _answered(status: GroupStatus, resource: str) -> str:
+    return status.resources[resource].fail_request if resource in status.resources else ""
 
 
-def simulate_assignment(view: ClusterView, now: Assignment, wall_s: float) -> tuple[GroupFact, tuple[OwnerAction, ...]]:
+def simulate_assignment(
+    view: ClusterView, now: Assignment, wall_s: float
+) -> tuple[GroupStatus, tuple[OwnerAction, ...]]:
     """Return the status that a group's owner reports after it has executed `now`, and what it stops and starts."""
     run = GroupRun(now.group)
-    last_fact = view.facts.get((now.owner, now.group))
-    if last_fact is not None and last_fact.record.incarnation == now.incarnation:
-        run.resume(last_fact.record, 0.0, wall_s)
-        for resource, known in last_fact.record.resources.items():
+    last_status = view.facts.get((now.owner, now.group))
+    if last_status is not None and last_status.record.incarnation == now.incarnation:
+        run.resume(last_status.record, 0.0, wall_s)
+        for resource, known in last_status.record.resources.items():
             resource_run = run.resources[resource]
             resource_run.state = ENDS_AS.get(known.state, known.state)
             resource_run.detail, resource_run.flags = known.detail, known.flags
@@ -71,10 +73,10 @@ def simulate_assignment(view: ClusterView, now: Assignment, wall_s: float) -> tu
     by_hand = in_maintenance(view, now.group, now.owner, wall_s) is not None
     ignored_failures = frozenset(maintained(view, now.group, wall_s))
     proven_digests = proven_anywhere(view, now.group)
-    reports = last_fact.record.resources.values() if last_fact is not None else ()
+    reports = last_status.record.resources.values() if last_status is not None else ()
     withdrawal = withdrawal_of(view, now) if any(one.withdrawn for one in reports) else None  # new starts succeed
 
-    def step(clock: float) -> tuple[tuple[Command, ...], GroupFact, float | None]:
+    def step(clock: float) -> tuple[tuple[Command, ...], GroupStatus, float | None]:
         return run.step(
             clock,
             now,
@@ -91,7 +93,7 @@ def simulate_assignment(view: ClusterView, now: Assignment, wall_s: float) -> tu
 
     done: list[OwnerAction] = []
     clock = 0.0
-    commands, fact, _due = step(clock)
+    commands, status, _due = step(clock)
     for _ in range(MAX_ROUNDS):
         actions = [one for command in commands if (one := _simulate_host(run, command)) is not None]
         for one in actions:
@@ -104,9 +106,9 @@ def simulate_assignment(view: ClusterView, now: Assignment, wall_s: float) -> tu
         if not actions and not restarts:
             break
         clock = clock if actions else min(restarts)
-        commands, fact, _due = step(clock)
+        commands, status, _due = step(clock)
     known_intent = view.intents.get(now.group)
-    return replace(fact, intent=known_intent.revision if known_intent is not None else 0), tuple(done)
+    return replace(status, intent=known_intent.revision if known_intent is not None else 0), tuple(done)
 
 
 def _simulate_host(run: GroupRun, command: Command) -> OwnerAction | None:

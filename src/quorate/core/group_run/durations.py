@@ -11,7 +11,7 @@ from typing import Final
 
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import LocalValue
-from quorate.model.resources.workload import ResourceFact, ResourceSpec
+from quorate.model.resources.workload import ResourceSpec, ResourceStatus
 
 MOVES_LIVE: Final = "migrate_to"
 """The property that marks live migration. The downtime of such a resource does not follow from its last stop."""
@@ -26,14 +26,20 @@ class Durations(LocalValue):
 
 def last_durations(view: ClusterView, group: str) -> dict[str, Durations]:
     """Return the durations that the last owner of each resource of the group has reported."""
-    found: dict[str, ResourceFact] = {}
+    found: dict[str, ResourceStatus] = {}
     for _, report in view.reports_about(group):
-        for resource, fact in report.resources.items():
+        for resource, reported in report.resources.items():
             newest = found.get(resource)
-            if (fact.start_ms or fact.stop_ms) and (newest is None or fact.changed_at_s > newest.changed_at_s):
-                found[resource] = fact
+            if (reported.start_ms or reported.stop_ms) and (
+                newest is None or reported.changed_at_s > newest.changed_at_s
+            ):
+                found[resource] = reported
     members = view.resources_of.get(group, {})
-    return {resource: Durations(fact.start_ms, fact.stop_ms) for resource, fact in found.items() if resource in members}
+    return {
+        resource: Durations(status.start_ms, status.stop_ms)
+        for resource, status in found.items()
+        if resource in members
+    }
 
 
 def interruption_ms(

@@ -20,10 +20,10 @@ def proven_anywhere(view: ClusterView, group: str) -> dict[str, frozenset[str]]:
     node = copy_node(group)
     copies = view.running_as(stored_id(group)) if node else [group]  # proven in one instance means in all
     for _, report in (one for copy in copies for one in view.reports_about(copy)):
-        for own, fact in report.resources.items():
-            if fact.proven_digests:
+        for own, status in report.resources.items():
+            if status.proven_digests:
                 resource = copy_id(stored_id(own), node) if node else own
-                found[resource] = found.get(resource, frozenset()).union(fact.proven_digests, fact.proven_checks)
+                found[resource] = found.get(resource, frozenset()).union(status.proven_digests, status.proven_checks)
     return found
 
 

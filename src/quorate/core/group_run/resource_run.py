@@ -13,10 +13,10 @@ from quorate.model.resources.workload import (
     NO_FLAGS,
     STOPPED_STATES,
     Reason,
-    ResourceFact,
     ResourceFlags,
     ResourceSpec,
     ResourceState,
+    ResourceStatus,
 )
 
 _CHECK_SEPARATOR = "-"
@@ -51,7 +51,7 @@ class ResourceRun(MutableState):
     """Why the resource is being terminated as failed; empty if it is not."""
     failing_for_good: bool = False
     is_spare: bool = False
-    """As in `ResourceFact`."""
+    """As in `ResourceStatus`."""
     withdrawn: Reason | None = None
     last_fail_request: str = ""
     """Id of the last request to fail the resource that the owner has executed."""
@@ -196,7 +196,7 @@ class ResourceRun(MutableState):
         self.count_as_offline()
         self.counts, self.failures = Counts(), 0
 
-    def resume(self, known: ResourceFact, now: float, wall_s: float) -> None:
+    def resume(self, known: ResourceStatus, now: float, wall_s: float) -> None:
         """Restore the state from the last status of a previous daemon in this incarnation.
 
         All restarts in that status count as if they had happened now.
@@ -216,7 +216,7 @@ class ResourceRun(MutableState):
         self.proven_checks, self.starting_digest = known.proven_checks, known.started_with
         self.start_ms, self.stop_ms = known.start_ms, known.stop_ms
 
-    def fact(self, now: float, wall_s: float) -> ResourceFact:
+    def status(self, now: float, wall_s: float) -> ResourceStatus:
         """Return the status of the resource, with wall-clock timestamps for new changes."""
         if self.changed:
             self.changed, self.changed_at_s = False, round(wall_s, 3)
@@ -228,7 +228,7 @@ class ResourceRun(MutableState):
         if self.counts.restart_at != self.restart_noted:
             due = self.restart_noted = self.counts.restart_at
             self.restart_at_s = round(wall_s + due - now, 1) if due is not None and due > now else 0.0
-        fact = ResourceFact(
+        status = ResourceStatus(
             state=self.state,
             detail=self.detail,
             withdrawn=self.withdrawn,
@@ -250,19 +250,19 @@ class ResourceRun(MutableState):
             start_ms=self.start_ms,
             stop_ms=self.stop_ms,
         )
-        return _as_spare(fact) if self.is_spare else fact
+        return _as_spare(status) if self.is_spare else status
 
 
-def _as_spare(fact: ResourceFact) -> ResourceFact:
+def _as_spare(status: ResourceStatus) -> ResourceStatus:
     """Return the status of a resource that the group does not need on this node. It shows no failure."""
-    why = f" ({fact.last_failure})" if fact.last_failure else ""
-    quiet = ResourceFact(state="offline", detail=f"an alternative is used on this node{why}", is_spare=True)
+    why = f" ({status.last_failure})" if status.last_failure else ""
+    quiet = ResourceStatus(state="offline", detail=f"an alternative is used on this node{why}", is_spare=True)
     return replace(
         quiet,
-        fail_request=fact.fail_request,
-        proven_digests=fact.proven_digests,
-        start_ms=fact.start_ms,
-        stop_ms=fact.stop_ms,
+        fail_request=status.fail_request,
+        proven_digests=status.proven_digests,
+        start_ms=status.start_ms,
+        stop_ms=status.stop_ms,
     )
 
 

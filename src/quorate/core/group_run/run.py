@@ -27,8 +27,8 @@ from quorate.model.resources.workload import (
     NO_FLAGS,
     STOPPED_STATES,
     Assignment,
-    GroupFact,
     GroupIntent,
+    GroupStatus,
     ResourceFlags,
     ResourceSpec,
     ResourceState,
@@ -55,10 +55,10 @@ class GroupRun:
         """True if `step` was called for this group, or if its state was restored from a previous daemon."""
         return self._number != 0
 
-    def resume(self, fact: GroupFact, now: float, wall_s: float = 0.0) -> None:
+    def resume(self, status: GroupStatus, now: float, wall_s: float = 0.0) -> None:
         """Restore the state of the group from the last status of a previous daemon in this incarnation."""
-        self._number, self._cleared = fact.number, fact.clear_failures
-        for resource, known in fact.resources.items():
+        self._number, self._cleared = status.number, status.clear_failures
+        for resource, known in status.resources.items():
             self.resources.setdefault(resource, ResourceRun()).resume(known, now, wall_s)
 
     def recall_durations(self, durations: Mapping[str, Durations]) -> None:
@@ -143,7 +143,7 @@ class GroupRun:
         proven_anywhere: Mapping[str, frozenset[str]] = MappingProxyType({}),
         withdrawal: Withdrawal | None = None,
         wall_s: float = 0.0,
-    ) -> tuple[tuple[Command, ...], GroupFact, float | None]:
+    ) -> tuple[tuple[Command, ...], GroupStatus, float | None]:
         """Return the commands for the hosts, the status to report, and when `step` must be called again.
 
         - `may_start`: the lease is valid, so resources may start
@@ -206,17 +206,17 @@ class GroupRun:
         commands = [_with_promotion(command, promotions) for command in commands]
         self._note_times(commands, now)
         why_leave = gives_up(members, self.resources, wanted, resource_order, is_first_start=self._is_first_start)
-        fact = GroupFact(
+        status = GroupStatus(
             group=self.group,
             incarnation=assignment.incarnation,
             number=assignment.number,
-            resources={r: run.fact(now, wall_s) for r, run in sorted(self.resources.items())},
+            resources={r: run.status(now, wall_s) for r, run in sorted(self.resources.items())},
             stopped=stopping and self.is_stopped(),
             gives_up=None if stopping or in_maintenance else why_leave,
             is_first_start=why_leave is not None and self._is_first_start,
             clear_failures=intent.clear_failures,
         )
-        return tuple(commands), fact, min(due, default=None)
+        return tuple(commands), status, min(due, default=None)
 
     def spec_for_host(self, spec: ResourceSpec) -> ResourceSpec:
         """Return the spec that the resource host gets.

@@ -143,14 +143,14 @@ class StartOrder:
                 (at_s for own in copies.values() if (at_s := self._online_since_s(own)) is not None), default=None
             )
         known = self.view.assignments.get(group)
-        fact = self.view.fact(known.record) if known is not None else None
-        if fact is None:
+        status = self.view.group_status(known.record) if known is not None else None
+        if status is None:
             return None
         intent, members = self.view.intent(group), self.view.resources_of.get(group, {})
         wanted = [spec for spec in members.values() if should_be_online(spec, intent)]
-        if not wanted or not is_as_desired(wanted, intent, fact):
+        if not wanted or not is_as_desired(wanted, intent, status):
             return None
-        times = (fact.resources[spec.id].changed_at_s for spec in wanted if spec.id in fact.resources)
+        times = (status.resources[spec.id].changed_at_s for spec in wanted if spec.id in status.resources)
         return max(times, default=0.0)
 
     def set_ready(self, one: GroupSetSpec) -> bool:
@@ -220,8 +220,8 @@ class StartOrder:
             return False
         if not self.view.owner_is_up(now) or copy_obstacle(self.view, group, now.owner) is not None:
             return False
-        fact = self.view.fact(now)
-        if fact is not None and any(f.state in FAILED_STATES for f in fact.resources.values()):
+        status = self.view.group_status(now)
+        if status is not None and any(f.state in FAILED_STATES for f in status.resources.values()):
             return False
         return bool(self.view.resources_of.get(group.id)) and self._providers(group, assigned_s) is None
 
@@ -230,9 +230,9 @@ class StartOrder:
         """For each node: how many groups it is starting, according to the statuses."""
         counts: Counter[int] = Counter()
         for known in self.view.assignments.values():
-            fact = self.view.fact(known.record)
+            status = self.view.group_status(known.record)
             is_core = known.record.group == CORE_GROUP
-            if fact is not None and not is_core and any(f.state == "starting" for f in fact.resources.values()):
+            if status is not None and not is_core and any(f.state == "starting" for f in status.resources.values()):
                 counts[known.record.owner] += 1
         return counts
 

@@ -70,13 +70,13 @@ def withdrawal_of(view: ClusterView, now: Assignment) -> Withdrawal | None:
     """Return the withdrawal if this is a clone instance whose traffic another one can take; otherwise None."""
     if not (entries := entries_of(view, now.group)):
         return None
-    group, fact = view.groups[now.group].record, view.fact(now)
+    group, status = view.groups[now.group].record, view.group_status(now)
     others = [
         node
         for node in working_nodes(view, stored_id(group.id))
         if node != now.owner and _attracts(view, group.id, node)
     ]
-    has_withdrawn = fact is not None and any(one.awaits_node_check for one in fact.resources.values())
+    has_withdrawn = status is not None and any(one.awaits_node_check for one in status.resources.values())
     found = (
         gain
         for other in others
@@ -89,6 +89,6 @@ def withdrawal_of(view: ClusterView, now: Assignment) -> Withdrawal | None:
 def _attracts(view: ClusterView, group: str, node: int) -> bool:
     """Return True if all ingress resources of the instance on that node are online. They need not be critical."""
     copy = copy_id(stored_id(group), node)
-    facts, members = view.facts[node, copy].record.resources, view.resources_of[copy]
+    statuses, members = view.facts[node, copy].record.resources, view.resources_of[copy]
     wanted = (own for own in entries_of(view, copy) if should_be_online(members[own], view.intent(copy)))
-    return all(own in facts and facts[own].state == "online" for own in wanted)
+    return all(own in statuses and statuses[own].state == "online" for own in wanted)

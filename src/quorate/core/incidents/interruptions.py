@@ -17,7 +17,7 @@ from quorate.model.availability import NOT_COUNTED, Interruption, InterruptionCa
 from quorate.model.base import LocalValue
 from quorate.model.lapses import Resumption
 from quorate.model.resources.copies import stored_id
-from quorate.model.resources.workload import FAILED_STATES, GroupFact, ResourceSpec, should_be_online, wants_online
+from quorate.model.resources.workload import FAILED_STATES, GroupStatus, ResourceSpec, should_be_online, wants_online
 
 MOVES: Final = frozenset({"moved", "drained", "failback"})
 """The assignment causes of planned moves, in which the cluster moves a healthy group."""
@@ -181,17 +181,17 @@ def interruption_cause(view: ClusterView, group: str, wall_s: float) -> Interrup
     now = known.record
     is_up = view.owner_is_up(now)
     report = view.facts.get((now.owner, group))
-    fact = report.record if report is not None and is_up and report.record.incarnation == now.incarnation else None
-    spares = {own for own, one in fact.resources.items() if one.is_spare} if fact is not None else set()
+    status = report.record if report is not None and is_up and report.record.incarnation == now.incarnation else None
+    spares = {own for own, one in status.resources.items() if one.is_spare} if status is not None else set()
     wanted = [spec for spec in wanted if spec.id not in spares]
     counting = [spec for spec in wanted if spec.critical] or wanted
-    if fact is not None and all(_works(fact, spec) for spec in counting):
+    if status is not None and all(_works(status, spec) for spec in counting):
         return None
     if find_maintenance(view, group, now.owner, wall_s) is not None:
         return "maintenance"
     if not is_up:
         return "planned_move" if view.node_intent(now.owner).stopping else "node_failure"
-    if fact is not None and any(_has_failed(fact, spec) for spec in counting):
+    if status is not None and any(_has_failed(status, spec) for spec in counting):
         return "resource_failure"
     return "planned_move" if now.cause in MOVES else "other"
 
@@ -212,25 +212,25 @@ def last_failure_s(view: ClusterView, group: str) -> tuple[float, float]:
     """Return when a critical resource of the group last failed, and since when it has been in its current state."""
     known = view.assignments.get(group)
     report = view.facts.get((known.record.owner, group)) if known is not None else None
-    facts = report.record.resources if report is not None else {}
+    statuses = report.record.resources if report is not None else {}
     members = view.resources_of.get(group, {})
     times = [
-        (one.failed_at_s, one.changed_at_s) for own, one in facts.items() if own in members and members[own].critical
+        (one.failed_at_s, one.changed_at_s) for own, one in statuses.items() if own in members and members[own].critical
     ]
     return max(times, default=(0.0, 0.0))
 
 
-def _works(fact: GroupFact, spec: ResourceSpec) -> bool:
-    known = fact.resources.get(spec.id)
+def _works(status: GroupStatus, spec: ResourceSpec) -> bool:
+    known = status.resources.get(spec.id)
     return known is not None and known.state == "online" and not known.awaits_check
 
 
-def _has_failed(fact: GroupFact, spec: ResourceSpec) -> bool:
-    known = fact.resources.get(spec.id)
+def _has_failed(status: GroupStatus, spec: ResourceSpec) -> bool:
+    known = status.resources.get(spec.id)
     return known is not None and (
         known.state in FAILED_STATES
         or known.state == "unable_to_stop"
-        or (not _works(fact, spec) and known.restarts > 0)
+        or (not _works(status, spec) and known.restarts > 0)
     )
 
 
@@ -244,7 +244,7 @@ def _groups(view: ClusterView, changed: list[str]) -> set[str]:
         if key.startswith((keys.MEMBER, keys.INTENT_NODE)):
             nodes.add(int(key.rpartition("/")[2]))
         elif key.startswith((keys.ASSIGNMENT, keys.INTENT_GROUP, keys.SPEC_GROUP)) or (
-            key.startswith(keys.FACT) and "/group/" in key
+            key.startswith(keys.STATUS) and "/group/" in key
         ):
             found.add(key.rpartition("/")[2])
         elif key.startswith(keys.SPEC_RESOURCE):

@@ -13,7 +13,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import timings_of
 from quorate.core.suspend_limits import obstacle
 from quorate.model.base import MutableState, replace
-from quorate.model.lapses import PAUSES_KEPT, PAUSES_KEPT_S, LapsesFact, Pause, Resumption
+from quorate.model.lapses import PAUSES_KEPT, PAUSES_KEPT_S, LapsesStatus, Pause, Resumption
 from quorate.model.membership import MemberRecord
 from quorate.model.resources.workload import wants_online
 
@@ -86,14 +86,14 @@ class OwnLapses:
 
     @property
     def due_at(self) -> float | None:
-        """When `fact` must be called next; None if nothing waits for a report."""
+        """When `status` must be called next; None if nothing waits for a report."""
         last = self._last
         return last.resumed_at + REPORT_DELAY_S if last and last.resumed_at and not last.resumption else None
 
-    def fact(self, now: float, wall_s: float) -> LapsesFact | None:
+    def status(self, now: float, wall_s: float) -> LapsesStatus | None:
         """Return the status that this node must write; None if the store is up to date."""
         known = self._view.lapses.get(self._node)
-        written, last = known.record if known is not None else LapsesFact(), self._last
+        written, last = known.record if known is not None else LapsesStatus(), self._last
         if last is not None and (due_at := self.due_at) is not None and now >= due_at:
             made = last.resumption = self._resumption(last, wall_s - (now - last.resumed_at))
             if made.silent_ms and any(not has_reached_limit(self._view, group, made) for group in made.killed):
@@ -110,7 +110,7 @@ class OwnLapses:
         recent = (one for one in (*written.pauses, *self._pauses) if one.at_s > wall_s - PAUSES_KEPT_S)
         pauses = tuple(sorted(recent, key=lambda one: (-one.length_ms, one.at_s))[:PAUSES_KEPT])
         self._pauses = [one for one in self._pauses if one in pauses]
-        return LapsesFact(resumption=resumption, pauses=pauses)
+        return LapsesStatus(resumption=resumption, pauses=pauses)
 
     def _resumption(self, last: _Lapse, at_s: float) -> Resumption:
         was_silence = bool(last.last_heard_at and last.heard_again_at)

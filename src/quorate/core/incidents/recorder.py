@@ -31,7 +31,7 @@ from quorate.model.incident import Incident
 from quorate.model.lapses import Resumption
 from quorate.model.membership import MemberRecord
 from quorate.model.resources.copies import AT
-from quorate.model.resources.workload import FAILED_STATES, Assignment, GroupFact, ResourceFact, wants_online
+from quorate.model.resources.workload import FAILED_STATES, Assignment, GroupStatus, ResourceStatus, wants_online
 from quorate.model.shown_text import counted
 
 MAX_OPEN_S = 1800.0
@@ -285,23 +285,23 @@ class IncidentRecorder:
         If the group belongs to an open incident already, no other incident is opened.
         """
         assigned = view.assignments.get(group)
-        fact = view.fact(assigned.record) if assigned is not None else None
+        status = view.group_status(assigned.record) if assigned is not None else None
         self._add_preempted_group(view, group, now_s)
         if any(group in known.unsettled_groups for known in self._open.values()):
             return
-        if assigned is None or fact is None or group not in view.groups:
+        if assigned is None or status is None or group not in view.groups:
             self._failing.pop(group, None)
             return
-        failing, number = _failing(view, group, fact), assigned.record.number
-        if fact.gives_up is None or self._given_up.get(group) != number:
+        failing, number = _failing(view, group, status), assigned.record.number
+        if status.gives_up is None or self._given_up.get(group) != number:
             self._given_up.pop(group, None)
         if failing is None or group in self._given_up:
             self._failing.pop(group, None)
             return
         began_s, _, _ = self._failing.setdefault(group, (now_s, *failing))
-        if fact.gives_up is None or not wants_online(view.intent(group)):
+        if status.gives_up is None or not wants_online(view.intent(group)):
             return
-        if _is_late_retry(view, assigned.record, fact):
+        if _is_late_retry(view, assigned.record, status):
             del self._failing[group]
             return  # a late retry has failed, which belongs to an earlier incident
         owner = assigned.record.owner
@@ -310,7 +310,7 @@ class IncidentRecorder:
         own_id = self._free_id(view.facts[(owner, group)].revision)
         made = OpenIncident(own_id, "resource_failed", owner, detail, began_s, now_s, subject)
         name = node_name(view, owner)
-        why = replace(fact.gives_up, detail="") if detail and detail in fact.gives_up.detail else fact.gives_up
+        why = replace(status.gives_up, detail="") if detail and detail in status.gives_up.detail else status.gives_up
         made.timeline.add(began_s, name, "failed", resource=subject)
         made.timeline.add(now_s, name, "gave_up", group=spec.name, reason=in_words(view, why))
         self._given_up[group] = number
@@ -375,37 +375,37 @@ def _failed_before(view: ClusterView) -> dict[str, int]:
     return {
         group: known.record.number
         for group, known in view.assignments.items()
-        if (fact := view.fact(known.record)) is not None and fact.gives_up is not None
+        if (status := view.group_status(known.record)) is not None and status.gives_up is not None
     }
 
 
-def _failing(view: ClusterView, group: str, fact: GroupFact) -> tuple[str, str] | None:
+def _failing(view: ClusterView, group: str, status: GroupStatus) -> tuple[str, str] | None:
     """Return the failed resource of a group and the description of its failure; None if no resource has failed."""
     for resource in view.resources_of.get(group, {}).values():
-        one = fact.resources.get(resource.id)
+        one = status.resources.get(resource.id)
         if one is not None and (one.state in FAILED_STATES or one.state == "unable_to_stop"):
             return view.resource_name(resource), one.detail or one.last_failure
-    if fact.gives_up is not None:
-        named = view.member(group, fact.gives_up.subject)
-        return view.resource_name(named) if named is not None else fact.gives_up.subject, fact.gives_up.detail
+    if status.gives_up is not None:
+        named = view.member(group, status.gives_up.subject)
+        return view.resource_name(named) if named is not None else status.gives_up.subject, status.gives_up.detail
     for resource in view.resources_of.get(group, {}).values():
-        one = fact.resources.get(resource.id)
+        one = status.resources.get(resource.id)
         if one is not None and one.restarts and one.state == "starting":
             return view.resource_name(resource), one.last_failure
     return None
 
 
-def _is_late_retry(view: ClusterView, now: Assignment, fact: GroupFact) -> bool:
+def _is_late_retry(view: ClusterView, now: Assignment, status: GroupStatus) -> bool:
     """Return True if the group has failed in a late retry, or soon after a failover beyond its limit."""
     limit = failover_limit(view, view.groups[now.group].record)
     is_beyond = now.cause == "resource_failed" and len(counted_failovers(view, now)) > limit
-    failed = (one for one in _critical_facts(view, now.group, fact) if one.state in FAILED_STATES)
+    failed = (one for one in _critical_statuses(view, now.group, status) if one.state in FAILED_STATES)
     return any(one.retries or (is_beyond and one.failed_at_s < now.at_s + RECOVERED_S) for one in failed)
 
 
-def _critical_facts(view: ClusterView, group: str, fact: GroupFact) -> list[ResourceFact]:
+def _critical_statuses(view: ClusterView, group: str, status: GroupStatus) -> list[ResourceStatus]:
     members = view.resources_of.get(group, {})
-    return [one for resource, one in fact.resources.items() if resource in members and members[resource].critical]
+    return [one for resource, one in status.resources.items() if resource in members and members[resource].critical]
 
 
 def _nodes(changed: list[str]) -> set[int]:
@@ -415,5 +415,5 @@ def _nodes(changed: list[str]) -> set[int]:
 
 def changed_groups(changed: Iterable[str]) -> set[str]:
     """Return the groups whose assignments or states are under these keys."""
-    facts = {key.rpartition("/")[2] for key in changed if key.startswith(keys.FACT) and "/group/" in key}
-    return facts | {key.removeprefix(keys.ASSIGNMENT) for key in changed if key.startswith(keys.ASSIGNMENT)}
+    statuses = {key.rpartition("/")[2] for key in changed if key.startswith(keys.STATUS) and "/group/" in key}
+    return statuses | {key.removeprefix(keys.ASSIGNMENT) for key in changed if key.startswith(keys.ASSIGNMENT)}

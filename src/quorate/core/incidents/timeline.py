@@ -61,7 +61,7 @@ class AffectedGroup(MutableState):
             self.end("offline", now_s, "the instance has stopped" if has_ended else "the group was deleted")
             return [] if has_ended else ["deleted"]
         event_codes: list[str] = []
-        now, fact = known.record, view.fact(known.record)
+        now, status = known.record, view.group_status(known.record)
         if now.number != self.number:
             self.number, self.owner, self.gave_up_s = now.number, now.owner, None
             self.on_hold_since_s = now_s if now.phase == "hold" else None
@@ -73,7 +73,7 @@ class AffectedGroup(MutableState):
             else:
                 self.assigned_s = now_s
                 event_codes.append("assigned" if now.phase == "run" else "held")
-        if fact is not None and fact.stopped and self.stop_ordered_s is not None and self.stopped_s is None:
+        if status is not None and status.stopped and self.stop_ordered_s is not None and self.stopped_s is None:
             self.stopped_s = now_s
             event_codes.append("stopped")
         if not wants_online(view.intent(self.group)):
@@ -83,18 +83,18 @@ class AffectedGroup(MutableState):
             if now_s >= self.on_hold_since_s + STAYS_S:
                 why = "; ".join(in_past(view, reason) for reason in now.reasons if reason.code not in _TOLD)
                 self.end("on_hold", self.on_hold_since_s, why)
-        elif not view.owner_is_up(now) or fact is None or now.is_moving:
+        elif not view.owner_is_up(now) or status is None or now.is_moving:
             pass  # the group is not settled, because no owner runs it yet
-        elif fact.gives_up is not None:
+        elif status.gives_up is not None:
             event_codes += ["failed_again"] if self.gave_up_s is None else []
             if self.gave_up_s is None and self.owner not in (self.previous, *self.failed_on):
                 self.failed_on += (self.owner,)
             self.gave_up_s = now_s if self.gave_up_s is None else self.gave_up_s
             if now_s >= self.gave_up_s + STAYS_S:
-                self.end("failed", self.gave_up_s, in_words(view, fact.gives_up))
-        elif any(one.awaits_check for one in fact.resources.values()):
+                self.end("failed", self.gave_up_s, in_words(view, status.gives_up))
+        elif any(one.awaits_check for one in status.resources.values()):
             pass  # the group has started, but its health check has not passed yet
-        elif is_as_desired(view.resources_of.get(self.group, {}).values(), view.intent(self.group), fact):
+        elif is_as_desired(view.resources_of.get(self.group, {}).values(), view.intent(self.group), status):
             self.end("online", now_s)
             event_codes.append("online")
         return event_codes

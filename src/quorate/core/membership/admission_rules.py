@@ -74,7 +74,9 @@ def _is_down_without(view: ClusterView, group: GroupSpec, node: int, wall_s: flo
         now = view.assignments[own].record
         if (lacking := missing_proof(view, own)) is not None:
             return lacking.node == node  # its admission is the proof
-        is_left = now.phase in {"hold", "choose"} or reason_to_leave(view.fact(now), view.intent(own)) is not None
+        is_left = (
+            now.phase in {"hold", "choose"} or reason_to_leave(view.group_status(now), view.intent(own)) is not None
+        )
         if (view.owner_is_up(now) and not is_left) or in_maintenance(view, own, now.owner, wall_s) is not None:
             return False
     result = decide(PlacementState(view, wall_s), group, DecisionTime(wall_s))

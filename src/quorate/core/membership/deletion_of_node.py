@@ -38,14 +38,14 @@ def evicted_node(eviction: Eviction, spec: NodeSpec, at: str, at_s: float) -> Ev
 
 
 def removal_of_traces(
-    view: ClusterView, node: int, facts: Sequence[str], guards: list[Guard]
+    view: ClusterView, node: int, statuses: Sequence[str], guards: list[Guard]
 ) -> tuple[list[Write], bool]:
     """Return the writes that delete the node's statuses and remove it from owner lists. Append their guards.
 
     The second value is False if they do not all fit into one transaction.
     """
     writes, size = list[Write](), 0
-    for write, unchanged in _traces(view, node, facts):
+    for write, unchanged in _traces(view, node, statuses):
         if len(writes) >= MAX_TRACES or size >= MAX_TRACE_BYTES:
             return writes, False
         writes.append(write)
@@ -54,7 +54,7 @@ def removal_of_traces(
     return writes, True
 
 
-def _traces(view: ClusterView, node: int, facts: Sequence[str]) -> Iterator[tuple[Write, tuple[Guard, ...]]]:
+def _traces(view: ClusterView, node: int, statuses: Sequence[str]) -> Iterator[tuple[Write, tuple[Guard, ...]]]:
     for group, group_known in view.stored_groups.items():
         if node in group_known.record.preferred_owners:
             key, left = keys.SPEC_GROUP + group, tuple(n for n in group_known.record.preferred_owners if n != node)
@@ -66,7 +66,7 @@ def _traces(view: ClusterView, node: int, facts: Sequence[str]) -> Iterator[tupl
         values = {name: value for name, value in spec.properties.items() if node_of(name) != str(node)}
         if (owners, values) != (spec.possible_owners, spec.properties):
             yield Put(key, encode(replace(spec, possible_owners=owners, properties=values))), (guard(key, known),)
-    for key in facts:
+    for key in statuses:
         yield Delete(key), ()
 
 

@@ -97,11 +97,11 @@ def may_leave(view: ClusterView, node: int) -> bool:
 
 
 def next_eviction_step(
-    view: ClusterView, node: int, member: int | None, facts: Sequence[str], at: str, at_s: float
+    view: ClusterView, node: int, member: int | None, statuses: Sequence[str], at: str, at_s: float
 ) -> EvictionStep:
     """Return the next step of the eviction of a node.
 
-    `member` is the id of the node's etcd member. `facts` are the keys of all status records of the node.
+    `member` is the id of the node's etcd member. `statuses` are the keys of all status records of the node.
     """
     known, intent = view.nodes.get(node), view.node_intents.get(node)
     coordinator = view.authority.coordinator
@@ -121,7 +121,7 @@ def next_eviction_step(
     ]
     eviction = intent.record.eviction
     if member is None and not spec.votes and not spec.vote_pending:
-        writes, is_last = removal_of_traces(view, node, facts, guards)
+        writes, is_last = removal_of_traces(view, node, statuses, guards)
         if is_last:
             writes += deletion_of_node(view, spec, evicted_node(eviction, spec, at, at_s), guards)
         return Commit(tuple(guards), tuple(writes), removes=is_last)

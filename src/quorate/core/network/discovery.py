@@ -16,7 +16,7 @@ from quorate.core.authority.timings import Timings
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import LocalValue, MutableState, replace
 from quorate.model.nodes import ClusterSpec, NodeSpec
-from quorate.model.topology import AdapterFact, NetworkRole, NetworkSpec
+from quorate.model.topology import AdapterStatus, NetworkRole, NetworkSpec
 
 Subnet = ipaddress.IPv4Network | ipaddress.IPv6Network
 Interface = ipaddress.IPv4Interface | ipaddress.IPv6Interface
@@ -54,7 +54,7 @@ def service_addresses(view: ClusterView) -> frozenset[str]:
     return frozenset(address for value in values if isinstance(value, str) and (address := _address(value)))
 
 
-def reportable(view: ClusterView, adapters: Iterable[AdapterFact]) -> tuple[AdapterFact, ...]:
+def reportable(view: ClusterView, adapters: Iterable[AdapterStatus]) -> tuple[AdapterStatus, ...]:
     """Return a node's adapters with the addresses that it must report.
 
     Virtual IPs, fabric addresses and link-local addresses are left out.
@@ -69,7 +69,7 @@ def reportable(view: ClusterView, adapters: Iterable[AdapterFact]) -> tuple[Adap
     return tuple(sorted(found, key=lambda adapter: adapter.name))
 
 
-def is_other_machine(before: Iterable[AdapterFact], now: Iterable[AdapterFact]) -> bool:
+def is_other_machine(before: Iterable[AdapterStatus], now: Iterable[AdapterStatus]) -> bool:
     """Return True if a node has none of its previous MAC addresses, so that another machine runs as the node."""
     previous, current = ({card.hardware_address for card in cards} - {""} for cards in (before, now))
     return bool(previous and current) and not previous & current
@@ -233,11 +233,11 @@ def _moved_nodes(view: ClusterView, networks: Iterable[NetworkSpec]) -> tuple[No
     changed: list[NodeSpec] = []
     networks = list(networks)
     for node, known in sorted(view.nodes.items()):
-        fact = view.adapters.get(node)
-        if fact is None:
+        status = view.adapters.get(node)
+        if status is None:
             continue
         spec = known.record
-        here = [ipaddress.ip_interface(text) for adapter in fact.record.adapters for text in adapter.addresses]
+        here = [ipaddress.ip_interface(text) for adapter in status.record.adapters for text in adapter.addresses]
         addresses = dict(spec.addresses)
         for network in networks:
             found = _address_in(here, network.prefixes[0], addresses.get(network.name, ""))

@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import LocalValue
 from quorate.model.nodes import NodeSpec
-from quorate.model.topology import AdapterFact, InterfaceState, NetworkSpec, NetworkState, PathsFact
+from quorate.model.topology import AdapterStatus, InterfaceState, NetworkSpec, NetworkState, PathsStatus
 
 
 class NetworkInterface(LocalValue):
@@ -22,7 +22,7 @@ class NetworkInterface(LocalValue):
     node: int
     address: str
     """The address at which other nodes reach this node on the network."""
-    adapter: AdapterFact | None
+    adapter: AdapterStatus | None
     """The adapter with this address; None if the node has not reported its adapters, or no longer has the address."""
     state: InterfaceState = "unknown"
     unreachable: tuple[int, ...] = ()
@@ -63,7 +63,7 @@ def network_statuses(view: ClusterView) -> tuple[NetworkStatus, ...]:
     return tuple(network_status(view, spec) for spec in specs)
 
 
-def adapter_of(view: ClusterView, node: int, network: NetworkSpec, address: str) -> AdapterFact | None:
+def adapter_of(view: ClusterView, node: int, network: NetworkSpec, address: str) -> AdapterStatus | None:
     """Return the node's adapter with `address`, or else any adapter with an address in the network."""
     known = view.adapters.get(node)
     adapters = known.record.adapters if known else ()
@@ -89,9 +89,9 @@ def _carries(view: ClusterView, interface: NetworkInterface) -> bool:
     """
     if interface.adapter is not None:
         return interface.adapter.has_link
-    fact = view.adapters.get(interface.node)
+    status = view.adapters.get(interface.node)
     member = view.authority.members.get(interface.node)
-    has_reported = fact is not None and member is not None and fact.record.incarnation == member.record.incarnation
+    has_reported = status is not None and member is not None and status.record.incarnation == member.record.incarnation
     # No adapter is reported for a loopback address, or by a node that cannot read its adapters.
     return not has_reported or not interface.address or ipaddress.ip_address(interface.address).is_loopback
 
@@ -105,9 +105,9 @@ def _row(view: ClusterView, network: NetworkSpec, node: int) -> tuple[int, ...] 
     member = view.authority.members.get(node)
     if known is None or member is None or known.record.incarnation != member.record.incarnation:
         return None
-    fact: PathsFact = known.record
-    row = fact.heard.get(network.id)
-    newer = (other for other, one in view.authority.members.items() if one.record.incarnation not in fact.missed)
+    status: PathsStatus = known.record
+    row = status.heard.get(network.id)
+    newer = (other for other, one in view.authority.members.items() if one.record.incarnation not in status.missed)
     return None if row is None else (*row, *newer)
 
 

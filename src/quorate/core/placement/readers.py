@@ -23,10 +23,10 @@ def reader_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | 
         return None
     source = view.find(view.groups, group.reads_from)
     for spec in view.resources_of.get(source.id, {}).values() if source is not None else ():
-        known, fact = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
-        if known is None or fact is None or node in known.record.incomplete or not has_replica(view, spec, node):
+        known, status = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
+        if known is None or status is None or node in known.record.incomplete or not has_replica(view, spec, node):
             continue  # the last status of a removed replica stays in the store
-        if fact.record.complete and fact.record.data == known.record.data:
+        if status.record.complete and status.record.data == known.record.data:
             return None
     return Reason(code="no_replica_to_read", node=node, subject=group.reads_from)
 

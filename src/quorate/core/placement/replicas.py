@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.core.cluster_view import ClusterView
 from quorate.core.replication.durability import Policy
 from quorate.model.base import replace
-from quorate.model.resources.replication import Lag, ReplicaFact, ReplicationRecord
+from quorate.model.resources.replication import Lag, ReplicaStatus, ReplicationRecord
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec
 
 
@@ -57,12 +57,12 @@ def has_replica(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
     return may_have_data or node in replica_nodes(view, spec)
 
 
-def report_of_primary(view: ClusterView, spec: ResourceSpec) -> ReplicaFact | None:
+def report_of_primary(view: ClusterView, spec: ResourceSpec) -> ReplicaStatus | None:
     """Return the last status of the most recent primary, even if its node is down."""
     known = view.replication.get(spec.id)
     latest = known.record.durability[-1:] if known is not None else ()
-    fact = view.replicas.get(spec.id, {}).get(latest[0].primary) if latest else None
-    return fact.record if fact is not None else None
+    status = view.replicas.get(spec.id, {}).get(latest[0].primary) if latest else None
+    return status.record if status is not None else None
 
 
 def lag_of(view: ClusterView, spec: ResourceSpec, node: int) -> Lag | None:
@@ -73,16 +73,16 @@ def lag_of(view: ClusterView, spec: ResourceSpec, node: int) -> Lag | None:
 
 def is_far_behind(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
     """Return True if a node's replica is stalled or has a large lag, so that choosing a primary would wait for it."""
-    fact, lag = view.replicas.get(spec.id, {}).get(node), lag_of(view, spec, node)
-    return (fact is not None and bool(fact.record.details.stall)) or (lag is not None and lag.is_large)
+    status, lag = view.replicas.get(spec.id, {}).get(node), lag_of(view, spec, node)
+    return (status is not None and bool(status.record.details.stall)) or (lag is not None and lag.is_large)
 
 
 def is_stalled(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
     """Return True if the replica of a node makes no progress, or has a problem and is not relied on."""
-    known, fact = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
-    if known is None or fact is None:
+    known, status = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
+    if known is None or status is None:
         return False
-    return bool(fact.record.details.stall or (fact.record.problem and not known.record.relies_on(node)))
+    return bool(status.record.details.stall or (status.record.problem and not known.record.relies_on(node)))
 
 
 def replicas_at_work(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
@@ -94,10 +94,10 @@ def replicas_at_work(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
     valid = {node: one.id for node, one in requests.items() if one.number == assignment.record.number}
     return frozenset(
         node
-        for node, fact in view.replicas.get(spec.id, {}).items()
+        for node, status in view.replicas.get(spec.id, {}).items()
         if node in view.authority.up() and has_replica(view, spec, node) and not is_stalled(view, spec, node)
-        if node not in known.record.incomplete and not fact.record.needs_copy(known.record.data)
-        if node not in valid or valid[node] == fact.record.request
+        if node not in known.record.incomplete and not status.record.needs_copy(known.record.data)
+        if node not in valid or valid[node] == status.record.request
     )
 
 
@@ -106,8 +106,8 @@ def primary_runs(view: ClusterView, spec: ResourceSpec) -> bool:
     known = view.assignments.get(spec.group)
     if known is None or known.record.phase != "run" or not view.owner_is_up(known.record):
         return False
-    fact = view.fact(known.record)
-    return fact is not None and spec.id in fact.resources and fact.resources[spec.id].state == "online"
+    status = view.group_status(known.record)
+    return status is not None and spec.id in status.resources and status.resources[spec.id].state == "online"
 
 
 def replica_obstacle(view: ClusterView, group: str, node: int) -> Reason | None:
@@ -123,15 +123,15 @@ def replica_obstacle(view: ClusterView, group: str, node: int) -> Reason | None:
 
 def _obstacle(view: ClusterView, spec: ResourceSpec, now: Assignment, node: int) -> Reason | None:
     """Return why a node cannot take over from the owner, without the names of the node and the resource."""
-    known, fact = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
+    known, status = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
     is_barred = node in policy_of(view, spec).never_primary
     if known is None:  # existing data must first be copied from their node
-        return Reason(code="never_primary") if is_barred and not (fact and fact.record.has_data) else None
+        return Reason(code="never_primary") if is_barred and not (status and status.record.has_data) else None
     if is_barred and not (now.phase == "choose" and known.record.relies_on(node)):
         return Reason(code="never_primary")
     if not has_replica(view, spec, node):
         return Reason(code="no_replica")
-    if fact is None or not fact.record.complete or node in known.record.incomplete:
+    if status is None or not status.record.complete or node in known.record.incomplete:
         return Reason(code="replica_incomplete")
     return Reason(code="replica_behind") if _is_behind(view, spec, now, known.record, node) else None
 

@@ -41,23 +41,28 @@ def has_head_start(view: ClusterView, node: int, other: int) -> bool:
 
 def all_stopped_using_witness(view: ClusterView) -> bool:
     """Return True if every voter has reported that it does not use a light witness any more."""
-    facts = [view.quorum_fact(node) for node, known in view.nodes.items() if known.record.votes]
-    return bool(facts) and all(fact is not None and fact.stopped_using_witness for fact in facts)
+    statuses = [view.quorum_status(node) for node, known in view.nodes.items() if known.record.votes]
+    return bool(statuses) and all(status is not None and status.stopped_using_witness for status in statuses)
 
 
 def may_go_on_alone(view: ClusterView, node: int) -> bool:
     """Return True if `node` reports that it reaches the light witness, and that the record lets it continue alone."""
-    fact = view.quorum_fact(node)
+    status = view.quorum_status(node)
     known = view.nodes.get(node)
-    allowed = fact is not None and fact.reached and fact.record_opened and fact.seen_holder in {BOTH, node}
+    allowed = status is not None and status.reached and status.record_opened and status.seen_holder in {BOTH, node}
     return view.quorum_spec.model == "light_witness" and allowed and known is not None and bool(known.record.votes)
 
 
 def record_holder(view: ClusterView) -> int:
     """Return the node that the light witness's record names, according to the nodes that are up; 0 if it names none."""
-    facts = (view.quorum_fact(node) for node in sorted(view.nodes))
+    statuses = (view.quorum_status(node) for node in sorted(view.nodes))
     return next(
-        (fact.seen_holder for fact in facts if fact is not None and fact.record_opened and fact.seen_holder > 0), 0
+        (
+            status.seen_holder
+            for status in statuses
+            if status is not None and status.record_opened and status.seen_holder > 0
+        ),
+        0,
     )
 
 
@@ -69,23 +74,25 @@ def record_settled(view: ClusterView) -> bool:
     if view.quorum_spec.model != "light_witness":
         return view.quorum_spec.kind not in LIGHT_KINDS
     voters = sorted(view.authority.voters & view.authority.up().keys())
-    facts = [fact for node in voters if (fact := view.quorum_fact(node)) is not None]
+    statuses = [status for node in voters if (status := view.quorum_status(node)) is not None]
     wanted = BOTH if len(view.authority.voters) > 1 else voters[0] if voters else BOTH
-    return len(facts) == len(voters) and all(f.reached and f.record_opened and f.seen_holder == wanted for f in facts)
+    return len(statuses) == len(voters) and all(
+        f.reached and f.record_opened and f.seen_holder == wanted for f in statuses
+    )
 
 
 def light_witness_problem(view: ClusterView) -> str:
     """Return what prevents a light witness from letting a surviving node continue alone; empty if nothing does."""
     named = BOTH
     for node in sorted(view.authority.voters & view.authority.up().keys()):
-        fact = view.quorum_fact(node)
-        if fact is None:
+        status = view.quorum_status(node)
+        if status is None:
             return f"{node_title(view, node)} has not contacted the light witness yet"
-        if not fact.reached:
-            return f"{node_title(view, node)} does not reach the light witness: {fact.problem}"
-        if not fact.record_opened:
-            return fact.problem or "the record of the light witness is not ready yet"
-        named = fact.seen_holder or named
+        if not status.reached:
+            return f"{node_title(view, node)} does not reach the light witness: {status.problem}"
+        if not status.record_opened:
+            return status.problem or "the record of the light witness is not ready yet"
+        named = status.seen_holder or named
     if named != BOTH and len(view.authority.voters) > 1:
         return (
             f"the record of the light witness names {node_title(view, named)}, so only that node could continue alone"

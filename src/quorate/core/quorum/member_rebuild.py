@@ -24,16 +24,16 @@ def rebuild_obstacle(view: ClusterView, node: int, incarnation: str, wall_s: flo
 
     `incarnation` is the incarnation of the calling machine, and `wall_s` is its wall-clock time.
     """
-    up, fact = view.authority.up(), view.adapters.get(node)
+    up, status = view.authority.up(), view.adapters.get(node)
     if node not in up or up[node].record.incarnation != incarnation:
         return "this node is not up"
     if not view.authority.voters - {node} <= view.voters_up():
         return "another voter is down"
     if any(node in known.record.duplicate_nodes for peer, known in view.paths.items() if peer in up):
         return "two machines use the identity of this node"
-    if fact is None or fact.record.incarnation != incarnation:
+    if status is None or status.record.incarnation != incarnation:
         return "this node has not reported its network interfaces yet"
-    if 0.0 <= wall_s - fact.record.other_machine_at_s < OTHER_MACHINE_S:
+    if 0.0 <= wall_s - status.record.other_machine_at_s < OTHER_MACHINE_S:
         return "another machine used the identity of this node a minute ago"
     return ""
 

@@ -33,16 +33,16 @@ def storage_vote_obstacle(view: ClusterView) -> str:
         return ""  # a light witness has no etcd member that could get a vote
     holder = view.quorum_holder()
     for node in sorted(view.authority.up()):
-        name, fact = node_title(view, node), view.quorum_fact(node)
-        if fact is None:
+        name, status = node_title(view, node), view.quorum_status(node)
+        if status is None:
             return f"{name} has not checked the quorum storage yet"
-        if not fact.reached or fact.code:
-            return f"{name} cannot use the quorum storage: {fact.problem or 'no response'}"
-        if fact.controls_storage and node != holder:
+        if not status.reached or status.code:
+            return f"{name} cannot use the quorum storage: {status.problem or 'no response'}"
+        if status.controls_storage and node != holder:
             return (
                 f"{node_title(view, holder)} and {name} control different storages, so the quorum storage is not shared"
             )
-        if holder and fact.seen_holder != holder:
+        if holder and status.seen_holder != holder:
             return (
                 f"{name} does not see that {node_title(view, holder)} controls the quorum storage; it may not be shared"
             )
@@ -57,7 +57,7 @@ def _witness_vote_obstacle(view: ClusterView) -> str:
     quorum_report = view.quorum_member_report()
     if quorum_report is not None:
         return ""
-    first_report = next((fact for node in sorted(view.authority.up()) if (fact := view.quorum_fact(node))), None)
+    first_report = next((status for node in sorted(view.authority.up()) if (status := view.quorum_status(node))), None)
     return (
         f"no node reaches the witness host: {first_report.problem}"
         if first_report is not None
@@ -76,9 +76,9 @@ def storage_problem(view: ClusterView) -> str:
     if quorum_report is not None and not quorum_report.runs:
         return f"the witness host responds, but its etcd member does not run: {quorum_report.problem}"
     for node in sorted(view.authority.up()):
-        fact = view.quorum_fact(node)
-        if fact is not None and not fact.reached:
-            return f"{node_title(view, node)} does not reach the witness host: {fact.problem}"
+        status = view.quorum_status(node)
+        if status is not None and not status.reached:
+            return f"{node_title(view, node)} does not reach the witness host: {status.problem}"
     return ""
 
 
@@ -134,7 +134,7 @@ def voters_left_after(view: ClusterView, lost: Iterable[int]) -> frozenset[int]:
     holder = view.quorum_holder()
     if QUORUM_VOTER in left and holder in lost_voters:
         successors = (node for node in view.authority.up() if node not in lost_voters)
-        if not any((fact := view.quorum_fact(node)) is not None and fact.reached for node in successors):
+        if not any((status := view.quorum_status(node)) is not None and status.reached for node in successors):
             left.discard(QUORUM_VOTER)
     return frozenset(left)
 

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.replication import Adoption, DurabilityRecord, ReplicaFact, ReplicationRecord
+from quorate.model.resources.replication import Adoption, DurabilityRecord, ReplicaStatus, ReplicationRecord
 
 GIVEN_UP_KEPT: Final = 8
 
@@ -34,13 +34,13 @@ def adoption_of(data: str) -> int:
 
 
 def with_adoption(
-    record: ReplicationRecord, wanted: Adoption, nodes: Iterable[int], facts: Iterable[ReplicaFact]
+    record: ReplicationRecord, wanted: Adoption, nodes: Iterable[int], statuses: Iterable[ReplicaStatus]
 ) -> ReplicationRecord:
     """Return the record that begins an adoption. No primary may be running, and none may resume later.
 
     No replica has the data of this record, so none becomes primary before the chosen one has done its step.
     """
-    number = 1 + max(map(adoption_of, (record.data, *(fact.data for fact in facts))))
+    number = 1 + max(map(adoption_of, (record.data, *(status.data for status in statuses))))
     previous = record.data.removesuffix(identity("", adoption_of(record.data)))
     return ReplicationRecord(
         data=identity("", number),
@@ -53,17 +53,17 @@ def with_adoption(
 
 
 def adoption_step(
-    record: ReplicationRecord, number: int, fact: ReplicaFact, reported: ReplicaFact | None, used_generation: int
+    record: ReplicationRecord, number: int, status: ReplicaStatus, reported: ReplicaStatus | None, used_generation: int
 ) -> Adopt | ReplicationRecord | None:
     """Return the chosen replica's next step under the assignment `number`, or the record that ends the adoption.
 
-    `fact` is the current status of the replica, and `reported` is the one in the store. `used_generation` is the
+    `status` is the current status of the replica, and `reported` is the one in the store. `used_generation` is the
     highest generation that the type has found elsewhere, for example in an archive.
     """
-    wanted, done = adoption_of(record.data), adoption_of(fact.data)
+    wanted, done = adoption_of(record.data), adoption_of(status.data)
     if done < wanted:
         return Adopt(adoption=wanted, number=number)
-    if done > wanted or not fact.counts or reported is None or not reported.is_intact(fact.data):
+    if done > wanted or not status.counts or reported is None or not reported.is_intact(status.data):
         return None
-    generation = 1 + max(record.generation, used_generation, *fact.position[:1])
-    return replace(record, data=fact.data, generation=generation, adoption=None)
+    generation = 1 + max(record.generation, used_generation, *status.position[:1])
+    return replace(record, data=status.data, generation=generation, adoption=None)

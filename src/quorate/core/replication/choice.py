@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 
 from quorate.core.replication.durability import Policy
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.replication import DurabilityRecord, Position, ReplicaFact, ReplicationRecord
+from quorate.model.resources.replication import DurabilityRecord, Position, ReplicaStatus, ReplicationRecord
 
 
 class MissingAnswers(LocalValue, kw_only=True):
@@ -21,16 +21,16 @@ class MissingAnswers(LocalValue, kw_only=True):
     needed: int
 
 
-def answers(facts: Mapping[int, ReplicaFact], record: ReplicationRecord, number: int) -> dict[int, Position]:
+def answers(statuses: Mapping[int, ReplicaStatus], record: ReplicationRecord, number: int) -> dict[int, Position]:
     """Return the positions that count for the choice under assignment `number`, by node.
 
     A report under an older number does not count, because the replica may have received more changes since. Nor does
     that of a replica with other data, or of an incomplete one.
     """
     return {
-        node: fact.position
-        for node, fact in facts.items()
-        if fact.number == number and fact.data == record.data and fact.counts and node not in record.incomplete
+        node: status.position
+        for node, status in statuses.items()
+        if status.number == number and status.data == record.data and status.counts and node not in record.incomplete
     }
 
 

@@ -11,8 +11,8 @@ from quorate.model.resources.replication import (
     NO_DETAILS,
     Position,
     ReplicaDetails,
-    ReplicaFact,
     ReplicaRequest,
+    ReplicaStatus,
     ReplicationRecord,
     Setting,
 )
@@ -117,7 +117,7 @@ class Promotion(LocalValue, kw_only=True):
 ReplicaStep = Seal | Follow | NoteIncomplete | NoteComplete | Rebuild
 
 
-def may_lead(node: int, record: ReplicationRecord, fact: ReplicaFact) -> bool:
+def may_lead(node: int, record: ReplicationRecord, status: ReplicaStatus) -> bool:
     """Return True if the owner may start its replica as primary.
 
     The cluster must have chosen this replica, and it must still have everything that it has ever reported, because its
@@ -125,15 +125,15 @@ def may_lead(node: int, record: ReplicationRecord, fact: ReplicaFact) -> bool:
     again.
     """
     chosen = record.durability[-1:] and record.durability[-1].primary == node
-    return bool(chosen) and fact.is_intact(record.data)
+    return bool(chosen) and status.is_intact(record.data)
 
 
 def replica_step(
-    node: int, assignment: Assignment, record: ReplicationRecord, fact: ReplicaFact, *, fits: bool
+    node: int, assignment: Assignment, record: ReplicationRecord, status: ReplicaStatus, *, fits: bool
 ) -> ReplicaStep | None:
     """Return the next step of the replica on `node`, which does not run as primary; None if it has to wait.
 
-    `fact` is the current status of the replica. `fits` is False if it has diverged: it has changes that the primary
+    `status` is the current status of the replica. `fits` is False if it has diverged: it has changes that the primary
     lacks.
 
     Before a full resync, the store must record the replica as incomplete. That is written only while no durability
@@ -141,17 +141,17 @@ def replica_step(
     needs are never deleted.
     """
     number = assignment.number
-    if number < fact.number:
+    if number < status.number:
         return None  # this node has not read the newest assignment yet
     if assignment.phase == "choose" or (assignment.phase == "stop" and assignment.owner == node):
-        return Seal(number=number) if fact.number < number else None
+        return Seal(number=number) if status.number < number else None
     if assignment.phase != "run" or assignment.owner == node or not record.data:
         return None
     if record.adoption is not None or assignment.owner in record.incomplete:
         return None  # an operator has adopted other data, and no primary has them yet
-    if not fact.complete and not record.relies_on(node):
+    if not status.complete and not record.relies_on(node):
         return Rebuild(primary=assignment.owner, number=number, adoption=adoption_of(record.data))
-    if fact.complete and fact.data == record.data and fits:
+    if status.complete and status.data == record.data and fits:
         if node not in record.incomplete:
             return Follow(primary=assignment.owner, number=number)
         return NoteComplete(record=replace(record, incomplete=tuple(n for n in record.incomplete if n != node)))

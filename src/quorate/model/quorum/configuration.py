@@ -56,7 +56,7 @@ class QuorumSpec(Value, frozen=True, kw_only=True):
     node."""
 
 
-class QuorumFact(Value, frozen=True, kw_only=True):
+class QuorumStatus(Value, frozen=True, kw_only=True):
     """The report of one node about the quorum storage."""
 
     incarnation: str

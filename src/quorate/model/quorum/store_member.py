@@ -27,7 +27,7 @@ class FullDisk(Value, frozen=True, kw_only=True):
     """Name of the resource whose data are in the directory. Empty for the node's own directories."""
 
 
-class MemberFact(Value, frozen=True, kw_only=True):
+class MemberStatus(Value, frozen=True, kw_only=True):
     """The state of a node's etcd member, as the node sees it in its current incarnation."""
 
     node: int

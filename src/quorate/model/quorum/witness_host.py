@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from quorate.model.base import Value
 from quorate.model.etcd_versions import EtcdVersions
-from quorate.model.shared_keys import KeyFact
+from quorate.model.shared_keys import KeyStatus
 
 
 class WitnessRequest(Value, frozen=True, kw_only=True):
@@ -49,7 +49,7 @@ class WitnessAnswer(Value, frozen=True, kw_only=True):
     nodes: tuple[WitnessedNode, ...]
     certificate: str
     authority: str
-    key_progress: KeyFact
+    key_progress: KeyStatus
 
 
 class EnrolledWitness(Value, frozen=True, kw_only=True):
@@ -71,14 +71,14 @@ class WitnessKeysRequest(Value, frozen=True, kw_only=True):
     """A witness host's request for a certificate under the current keys, signed with its own key."""
 
     certificate_request: str
-    key_progress: KeyFact
+    key_progress: KeyStatus
     """The witness host's progress in the rotation of the shared keys."""
 
 
 class WitnessKeys(Value, frozen=True, kw_only=True):
     """The certificates, in PEM, with which a witness host can communicate with the nodes."""
 
-    key_progress: KeyFact
+    key_progress: KeyStatus
     certificate: str
     authorities: str
     under_way: bool
@@ -95,7 +95,7 @@ class WitnessRecord(Value, frozen=True, kw_only=True):
     address: str
     peer_port: int
     nodes: tuple[WitnessedNode, ...]
-    key_progress: KeyFact = KeyFact(number=1, step="done")
+    key_progress: KeyStatus = KeyStatus(number=1, step="done")
     etcd: EtcdVersions = EtcdVersions()
     """The version with which the member of this machine last ran, and the format of its data."""
 

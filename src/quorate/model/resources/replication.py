@@ -163,7 +163,7 @@ DETAIL_TEXTS: Final = ("stall", "progress", "start_fault", "backup_problem")
 """The fields of `ReplicaDetails` that can contain program output."""
 
 
-class ReplicaFact(Value, frozen=True, kw_only=True):
+class ReplicaStatus(Value, frozen=True, kw_only=True):
     """What a node reports about its replica."""
 
     incarnation: str

@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.model.base import Value
 
 
-class TypesFact(Value, frozen=True, kw_only=True):
+class TypesStatus(Value, frozen=True, kw_only=True):
     """The report of one node about resource types."""
 
     unusable: dict[str, str] = {}

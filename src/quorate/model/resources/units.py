@@ -26,7 +26,7 @@ running         only the cluster can start the unit, but it still runs from an e
 uncontrolled    the node could not take control of the unit, so systemd or a user may start it"""
 
 
-class UnitsFact(Value, frozen=True, kw_only=True):
+class UnitsStatus(Value, frozen=True, kw_only=True):
     """The report of one node about all units that resources of the cluster use."""
 
     node: int

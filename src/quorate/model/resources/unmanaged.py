@@ -23,7 +23,7 @@ class UnmanagedServer(Value, frozen=True, kw_only=True):
     """True in maintenance, and while the resource is stopped."""
 
 
-class ServersFact(Value, frozen=True, kw_only=True):
+class ServersStatus(Value, frozen=True, kw_only=True):
     """The report of one node. The keys are the ids of resources."""
 
     incarnation: str = ""

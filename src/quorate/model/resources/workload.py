@@ -345,7 +345,7 @@ class ResourceFlags(Value, frozen=True, kw_only=True):
 NO_FLAGS: Final = ResourceFlags()
 
 
-class ResourceFact(Value, frozen=True, kw_only=True):
+class ResourceStatus(Value, frozen=True, kw_only=True):
     """The owner's report about one resource."""
 
     state: ResourceState
@@ -409,13 +409,13 @@ class ResourceFact(Value, frozen=True, kw_only=True):
         return "starting" if self.awaits_check else self.state
 
 
-class GroupFact(Value, frozen=True, kw_only=True):
+class GroupStatus(Value, frozen=True, kw_only=True):
     """The owner's report about one group. It is valid for one assignment and one incarnation."""
 
     group: str
     incarnation: str
     number: int
-    resources: dict[str, ResourceFact] = {}
+    resources: dict[str, ResourceStatus] = {}
     stopped: bool = False
     """True if the owner has executed the stop order. Nothing of the group runs, or starts again under this
     assignment."""
@@ -464,10 +464,10 @@ def wants_online(intent: GroupIntent) -> bool:
     return intent.persistent_state or any(intent.own_states.values())
 
 
-def is_as_desired(members: Iterable[ResourceSpec], intent: GroupIntent, fact: GroupFact) -> bool:
+def is_as_desired(members: Iterable[ResourceSpec], intent: GroupIntent, status: GroupStatus) -> bool:
     """Return True if every resource is in its desired state, is a spare, or has failed and is not critical."""
     return all(
-        (known := fact.resources.get(spec.id)) is not None
+        (known := status.resources.get(spec.id)) is not None
         and (
             known.state == ("online" if should_be_online(spec, intent) else "offline")
             or (known.exhausted and not spec.critical)

@@ -32,7 +32,7 @@ from quorate.core.quorum.member_health import (
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.problems import Problem, error
-from quorate.model.quorum.store_member import DiskAge, FullDisk, MemberFact
+from quorate.model.quorum.store_member import DiskAge, FullDisk, MemberStatus
 from quorate.model.records import Guard, Put, Unchanged, guard
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import member_name
@@ -200,7 +200,7 @@ class MemberHealthTask:
 
         A node whose member has different data may never be admitted, and then cannot write its report.
         """
-        known, name = self._view.store_member_fact(self._node), self._context.own_spec().name
+        known, name = self._view.store_member_status(self._node), self._context.own_spec().name
         if not self._disagrees or (known is not None and known.data_difference):
             return None
         return error("store_members_disagree", where=f"node.{name}", node=name, difference=self._disagrees)
@@ -250,7 +250,7 @@ class MemberHealthTask:
         else:
             detail = line_with_cause(await in_thread(_tail, self._log, self._old_log_bytes or 0)) if fails else ""
             detail = self._differs or detail
-        fact = MemberFact(
+        status = MemberStatus(
             node=self._node,
             incarnation=member.record.incarnation,
             fails=fails,
@@ -264,11 +264,11 @@ class MemberHealthTask:
             failed_tasks=self._context.supervisor.failures(),
             lost_changes=self._lost_changes(),
         )
-        if known is not None and known.record == fact:
+        if known is not None and known.record == status:
             return
-        if known is None and fact == MemberFact(node=fact.node, incarnation=fact.incarnation):
+        if known is None and status == MemberStatus(node=status.node, incarnation=status.incarnation):
             return  # nothing to report, and no previous report to correct
-        key = keys.fact(self._node, "store")
+        key = keys.status(self._node, "store")
         guards: list[Guard] = [
             Unchanged(keys.member(self._node), member.revision),
             guard(key, known),
@@ -277,7 +277,7 @@ class MemberHealthTask:
             log.warning(
                 "database member", detail=f"this node's etcd member does not work: {detail or 'it does not respond'}"
             )
-        await self._store.commit(guards, [Put(key, encode(fact))])
+        await self._store.commit(guards, [Put(key, encode(status))])
 
     def _election_ms(self, reported_ms: int) -> int:
         """Return the member's election timeout for the report. The next member restarts only when this one works."""

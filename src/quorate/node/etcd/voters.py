@@ -84,11 +84,11 @@ class VoterTask:
         """Return everything in the cache on which a change of votes can depend."""
         view = self._context.view
         nodes = tuple((n, known.revision) for n, known in sorted(view.nodes.items()))
-        facts = tuple((n, known.revision) for n, known in sorted(view.quorum_facts.items()))
+        statuses = tuple((n, known.revision) for n, known in sorted(view.quorum_statuses.items()))
         up = tuple(sorted(view.authority.up()))
         left = tuple(sorted(_nodes_losing_vote(view)))
         forced = view.forced.revision if view.forced is not None else 0
-        return (nodes, facts, up, forced, left, view.quorum.revision if view.quorum else 0, self._context.leads())
+        return (nodes, statuses, up, forced, left, view.quorum.revision if view.quorum else 0, self._context.leads())
 
     def _is_urgent(self) -> bool:
         """Return True if a change has begun, or a voter must lose its vote. A node that stops waits only briefly."""
@@ -114,7 +114,7 @@ class VoterTask:
         spec = view.quorum_spec
         up = view.authority.up()
         holder = view.quorum_holder()
-        storage_fact = view.quorum_member_report()
+        storage_status = view.quorum_member_report()
         losing_vote = _nodes_losing_vote(view)
         nodes = {
             node: NodeVote(
@@ -135,11 +135,11 @@ class VoterTask:
             quorum_pending=spec.vote_pending,
             quorum_member=spec.member,
             storage=bool(spec.kind),
-            placed=storage_fact is not None,
-            runs=storage_fact is not None and storage_fact.runs,
-            lacks_data=storage_fact is not None and storage_fact.lacks_data,
+            placed=storage_status is not None,
+            runs=storage_status is not None and storage_status.runs,
+            lacks_data=storage_status is not None and storage_status.lacks_data,
             is_empty=not holder
-            and any(one and one.code == "quorum_storage_empty" for one in map(view.quorum_fact, up)),
+            and any(one and one.code == "quorum_storage_empty" for one in map(view.quorum_status, up)),
             violation=storage_vote_obstacle(view),
             record_open=self._record_open(),
             dynamic=spec.dynamic_votes,

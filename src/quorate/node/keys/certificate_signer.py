@@ -14,7 +14,7 @@ from pathlib import Path
 from quorate.files import key_names
 from quorate.model.enrolment import Credentials
 from quorate.model.nodes import NodeSpec
-from quorate.model.shared_keys import KeyFact, NodeKeys, certificates
+from quorate.model.shared_keys import KeyStatus, NodeKeys, certificates
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.key_files import key_files, key_progress, read_keys
 from quorate.node.keys.node_certificate import issue_node_certificate
@@ -82,7 +82,7 @@ class JoiningAuthority:
         """Return the node CA's certificates in PEM. Clients verify the nodes with them."""
         return (self._file_paths.pki / key_names.NODE_CA).read_text()
 
-    def witness_keys(self, certificate_request: str, name: str, address: str) -> tuple[str, str, KeyFact]:
+    def witness_keys(self, certificate_request: str, name: str, address: str) -> tuple[str, str, KeyStatus]:
         """Sign a witness host's certificate.
 
         Return it and the node CA's certificates, both in PEM, and this node's progress in the key replacement.

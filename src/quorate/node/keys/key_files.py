@@ -13,7 +13,7 @@ from typing import Final
 from quorate.files import key_names
 from quorate.model.base import decode, encode, replace
 from quorate.model.nodes import NodeSpec
-from quorate.model.shared_keys import KeyFact, NodeKeys, SharedKeys, certificates
+from quorate.model.shared_keys import KeyStatus, NodeKeys, SharedKeys, certificates
 from quorate.node.config.identity import write_file
 from quorate.node.keys.node_certificate import issue_node_certificate
 
@@ -21,7 +21,7 @@ REACHED: Final = "key_progress.json"
 """The file with the number of the last key replacement in which this node took part, and its last step."""
 COMING: Final = "coming.json"
 """The file with new keys that this node already accepts from others, but does not use yet."""
-FIRST: Final = KeyFact(number=1, step="done")
+FIRST: Final = KeyStatus(number=1, step="done")
 """The progress recorded for the cluster's initial keys."""
 
 
@@ -57,9 +57,9 @@ def first_keys(made: SharedKeys) -> NodeKeys:
     )
 
 
-def key_progress(pki_directory: Path) -> KeyFact:
+def key_progress(pki_directory: Path) -> KeyStatus:
     """Return the last step of a key replacement that this node has taken. Raises OSError and Damaged."""
-    return decode((pki_directory / REACHED).read_bytes(), KeyFact, str(pki_directory / REACHED))
+    return decode((pki_directory / REACHED).read_bytes(), KeyStatus, str(pki_directory / REACHED))
 
 
 def read_keys(directory: Path) -> NodeKeys:
@@ -100,7 +100,7 @@ def accept(held: NodeKeys, new: SharedKeys) -> NodeKeys:
     """Return the keys after the first step of a replacement: the node accepts the new keys besides the old ones."""
     return replace(
         held,
-        key_progress=KeyFact(number=new.number, step="accept"),
+        key_progress=KeyStatus(number=new.number, step="accept"),
         node_authorities=_merged_certificates(held.node_authorities, new.node_authority),
         user_authorities=_merged_certificates(held.user_authorities, new.user_authority),
         heartbeat_keys="".join(_without_duplicates([*_heartbeat_keys(held), new.heartbeat_key])),
@@ -116,7 +116,7 @@ def send(held: NodeKeys) -> NodeKeys:
         return held
     secret_keys = [line for line in held.secret_keys.splitlines(keepends=True) if line != new.secret_key]
     return NodeKeys(
-        key_progress=KeyFact(number=new.number, step="send"),
+        key_progress=KeyStatus(number=new.number, step="send"),
         node_authorities=_merged_certificates(new.node_authority, held.node_authorities),
         node_authority_key=new.node_authority_key,
         user_authorities=_merged_certificates(new.user_authority, held.user_authorities),
@@ -135,7 +135,7 @@ def refuse(held: NodeKeys) -> NodeKeys:
     used, *previous = certificates(held.node_authorities)
     return replace(
         held,
-        key_progress=KeyFact(number=held.key_progress.number, step="refuse"),
+        key_progress=KeyStatus(number=held.key_progress.number, step="refuse"),
         node_authorities=used,
         user_authorities=_merged_certificates(held.user_authorities, *previous),
         heartbeat_keys=_heartbeat_keys(held)[0],

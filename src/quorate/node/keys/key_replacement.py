@@ -32,7 +32,7 @@ from quorate.model.nodes import EvictedNode, NodeSpec
 from quorate.model.records import Guard, Put, Unchanged, guard
 from quorate.model.shared_keys import (
     KeyChange,
-    KeyFact,
+    KeyStatus,
     NodeKeys,
     SharedKeys,
     certificates,
@@ -156,7 +156,9 @@ class KeyReplacementTask:
     async def _record_next_step(self) -> None:
         """Record in the store which node takes the next step. Coordinator only."""
         known = self._view.key_change
-        next_change = next_state(known.record, self._facts(), participants(self._view)) if known is not None else None
+        next_change = (
+            next_state(known.record, self._statuses(), participants(self._view)) if known is not None else None
+        )
         if known is not None and next_change is not None:
             guard = Unchanged(keys.KEY_CHANGE, known.revision)
             await self._store.commit([guard], [Put(keys.KEY_CHANGE, encode(next_change))])
@@ -171,7 +173,7 @@ class KeyReplacementTask:
         if known.record.step == "done" and self._verified_revision != known.revision:
             await self._take_missed_step(known)
             return
-        reported, change = self._view.key_facts.get(self._node), known.record
+        reported, change = self._view.key_statuses.get(self._node), known.record
         if change.node_in_turn != self._node and reported is not None:
             return
         held = await in_thread(key_files.read_keys, self._directory)
@@ -182,7 +184,7 @@ class KeyReplacementTask:
             await self._use(held, after)
             held = after
         if reported is None or reported.record != held.key_progress:
-            key = keys.fact(self._node, "keys")
+            key = keys.status(self._node, "keys")
             guards: list[Guard] = [
                 Unchanged(keys.member(self._node), member.revision),
                 guard(key, reported),
@@ -219,7 +221,7 @@ class KeyReplacementTask:
             new = await self._new_keys(held, change)
             return key_files.accept(held, new) if new is not None else None
         if held.key_progress.number != change.number:  # this node was off when the others accepted the new keys
-            return _newest(await self._others(holders(change, self._facts(), self._view.authority.up())), held)
+            return _newest(await self._others(holders(change, self._statuses(), self._view.authority.up())), held)
         return key_files.send(held) if change.step == "send" else key_files.refuse(held)
 
     async def _new_keys(self, held: NodeKeys, change: KeyChange) -> SharedKeys | None:
@@ -227,15 +229,15 @@ class KeyReplacementTask:
         if held.coming is not None and held.coming.number == change.number:
             return held.coming  # this node got the new keys before its restart
         nodes_with_keys = [
-            node for node in holders(change, self._facts(), self._view.authority.up()) if node != self._node
+            node for node in holders(change, self._statuses(), self._view.authority.up()) if node != self._node
         ]
         if not nodes_with_keys:
             return await in_thread(key_files.make_keys, self._context.identity.cluster_id, change.number)
         answers = await self._others(nodes_with_keys)
         return next((one.coming for one in answers if one.coming and one.coming.number == change.number), None)
 
-    def _facts(self) -> dict[int, KeyFact]:
-        return {node: fact.record for node, fact in self._view.key_facts.items()}
+    def _statuses(self) -> dict[int, KeyStatus]:
+        return {node: status.record for node, status in self._view.key_statuses.items()}
 
     async def _others(self, wanted: Iterable[int] | None = None) -> list[NodeKeys]:
         """Request the shared keys from the nodes in `wanted`, and return the keys of those that respond.

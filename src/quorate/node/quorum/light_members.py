@@ -18,7 +18,7 @@ from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.messages.message import with_kind
 from quorate.model.nodes import NodeSpec
-from quorate.model.quorum.configuration import QuorumFact
+from quorate.model.quorum.configuration import QuorumStatus
 from quorate.model.records import Put, Unchanged
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -114,8 +114,8 @@ class LightMembers:
         await context.etcd_client.remove_member(other.id)
         log.info("light witness", detail=f"{with_kind(spec.name)} has no vote for now: this node continues alone")
 
-    async def write_with_both(self, pair: MemberPair, fact: QuorumFact | None, *, needed: bool) -> None:
-        """Commit `fact` as a write that needs both members' votes.
+    async def write_with_both(self, pair: MemberPair, status: QuorumStatus | None, *, needed: bool) -> None:
+        """Commit `status` as a write that needs both members' votes.
 
         Once it is confirmed, both have all earlier changes.
         """
@@ -125,11 +125,11 @@ class LightMembers:
             self._written_with_both = None
         elif (
             member is not None
-            and fact is not None
+            and status is not None
             and (self._written_with_both is None or self._written_with_both[0] != pair.ids)
         ):
             guard = Unchanged(keys.member(context.node), member.revision)
-            answered = await context.store.commit([guard], [Put(keys.fact(context.node, "quorum"), encode(fact))])
+            answered = await context.store.commit([guard], [Put(keys.status(context.node, "quorum"), encode(status))])
             if answered.succeeded:
                 self._written_with_both = (pair.ids, answered.position.revision)
 
@@ -145,8 +145,8 @@ class LightMembers:
 
     def has_applied_vote(self, pair: MemberPair) -> bool:
         """Return True if the other node's current incarnation reports that it has applied its current member's vote."""
-        fact = self._context.view.quorum_fact(pair.spec.node) if pair.spec is not None else None
-        return fact is not None and pair.other is not None and fact.member == f"{pair.other.id:x}"
+        status = self._context.view.quorum_status(pair.spec.node) if pair.spec is not None else None
+        return status is not None and pair.other is not None and status.member == f"{pair.other.id:x}"
 
 
 def _own_and_other(members: tuple[Member, ...], own_id: int) -> tuple[Member | None, Member | None]:

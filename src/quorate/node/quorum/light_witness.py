@@ -28,7 +28,7 @@ from quorate.model.base import Damaged, encode
 from quorate.model.messages.message import with_kind
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, warning
-from quorate.model.quorum.configuration import QuorumFact
+from quorate.model.quorum.configuration import QuorumStatus
 from quorate.model.quorum.light_witness import BOTH, CLOSED
 from quorate.model.records import Put, Unchanged
 from quorate.node.context import NodeContext
@@ -83,7 +83,7 @@ class LightWitnessTask:
         self.has_forbidden_start = False
         self._led_at = boot_time_s() + START_GRACE_S
         self._heard_at = self._led_at
-        self._last_report: QuorumFact | None = None
+        self._last_report: QuorumStatus | None = None
 
     # ---------------------------------------------------------------- public interface
 
@@ -193,7 +193,7 @@ class LightWitnessTask:
         settled = await self._act(pair, now)
         await self._report(f"{pair.own.id:x}" if pair.own is not None else "")
         is_reported = (
-            self._last_report is not None and self._context.view.quorum_fact(self._context.node) == self._last_report
+            self._last_report is not None and self._context.view.quorum_status(self._context.node) == self._last_report
         )
         return CHECK_INTERVAL_S if settled and is_reported else CHECK_OFTEN_S
 
@@ -216,7 +216,7 @@ class LightWitnessTask:
             return False
         holder = access.record.holder if access.record is not None else CLOSED
         needed = pair.leads and witness_inputs.wanted != CLOSED and holder in {self._context.node, CLOSED}
-        await self._members.write_with_both(pair, self._fact(f"{pair.ids[0]:x}"), needed=needed)
+        await self._members.write_with_both(pair, self._build_status(f"{pair.ids[0]:x}"), needed=needed)
         step = light_witness_step(
             witness_inputs, WaitingTimes(self._context.timings.suspicion_s, NO_GROUPS_DELAY_S), access.won_record
         )
@@ -290,7 +290,7 @@ class LightWitnessTask:
 
     # ---------------------------------------------------------------- reporting
 
-    def _fact(self, member: str) -> QuorumFact | None:
+    def _build_status(self, member: str) -> QuorumStatus | None:
         """Return this node's report about the light witness. Return None if this incarnation of the node is not up."""
         context, access = self._context, self._access
         known, report = context.view.authority.up().get(context.node), context.report
@@ -298,7 +298,7 @@ class LightWitnessTask:
             return None
         lost = access.lost_record()  # report it immediately, not only when a node needs the record
         record_opened = access.record is not None and access.record.holder != CLOSED and not lost
-        return QuorumFact(
+        return QuorumStatus(
             incarnation=known.record.incarnation,
             reached=access.reached,
             seen_holder=access.record.holder if access.record is not None else BOTH,
@@ -311,14 +311,14 @@ class LightWitnessTask:
 
     async def _report(self, member: str) -> None:
         """Write this node's light witness status to the store, if it has changed."""
-        context, fact = self._context, self._fact(member)
+        context, status = self._context, self._build_status(member)
         known = context.view.authority.up().get(context.node)
         if (
-            fact is None
+            status is None
             or known is None
-            or (fact == self._last_report and context.view.quorum_fact(context.node) == fact)
+            or (status == self._last_report and context.view.quorum_status(context.node) == status)
         ):
             return
         guard = Unchanged(keys.member(context.node), known.revision)
-        committed = await context.store.commit([guard], [Put(keys.fact(context.node, "quorum"), encode(fact))])
-        self._last_report = fact if committed.succeeded else self._last_report
+        committed = await context.store.commit([guard], [Put(keys.status(context.node, "quorum"), encode(status))])
+        self._last_report = status if committed.succeeded else self._last_report

@@ -21,7 +21,7 @@ from quorate.core.quorum.storage_claims import ControlMode, hears_active_node, w
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.nodes import NodeSpec
-from quorate.model.quorum.configuration import MEMBER_MODELS, MEMBER_NAME, QuorumFact, QuorumSpec
+from quorate.model.quorum.configuration import MEMBER_MODELS, MEMBER_NAME, QuorumSpec, QuorumStatus
 from quorate.model.records import Put, Unchanged
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import etcd_binary
@@ -107,7 +107,7 @@ class QuorumResourceTask:
         self._running: asyncio.Task[None] | None = None
         self._woken = asyncio.Event()
         self._alone_since = boot_time_s()
-        self._last_report: QuorumFact | None = None
+        self._last_report: QuorumStatus | None = None
         self._progress = (0, 0)
         self._progress_at = 0.0
         self._leaving = False
@@ -290,7 +290,7 @@ class QuorumResourceTask:
             else self.connection.storage_status
         )
         report = context.report
-        reported = context.view.quorum_fact(context.node)
+        reported = context.view.quorum_status(context.node)
         if storage_status is None and self._running is None and reported is not None and reported.controls_storage:
             storage_status = (
                 StorageProcessStatus()
@@ -302,7 +302,7 @@ class QuorumResourceTask:
             or report.incarnation != member.record.incarnation
         ):
             return
-        fact = QuorumFact(
+        status = QuorumStatus(
             incarnation=member.record.incarnation,
             controls_storage=storage_status.controls_storage,
             runs=storage_status.runs,
@@ -312,17 +312,17 @@ class QuorumResourceTask:
             code=storage_status.code,
             problem=storage_status.problem,
         )
-        if fact == self._last_report and context.view.quorum_fact(context.node) == fact:
+        if status == self._last_report and context.view.quorum_status(context.node) == status:
             return
         try:
             committed = await context.store.commit(
                 [Unchanged(keys.member(context.node), member.revision)],
-                [Put(keys.fact(context.node, "quorum"), encode(fact))],
+                [Put(keys.status(context.node, "quorum"), encode(status))],
             )
         except StoreError:
             return  # the next step tries again
         if committed.succeeded:
-            self._last_report = fact
+            self._last_report = status
 
     async def _ask_progress(self) -> None:
         context = self._context

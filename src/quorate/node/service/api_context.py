@@ -146,11 +146,11 @@ class ApiContext:
 
     async def machine_facts(self, wait_s: float) -> MachineFacts:
         """Return what this node knows about its machine. The speed of the disk comes from etcd's own counters."""
-        facts = await collect_facts(self._context.file_paths)
+        statuses = await collect_facts(self._context.file_paths)
         times = await self._sync_times(wait_s)
-        cluster = self.view.cluster.record.name if self.view.cluster is not None else facts.cluster
+        cluster = self.view.cluster.record.name if self.view.cluster is not None else statuses.cluster
         sync_ms = round(1000 * times[0] / times[1], 3) if times is not None and times[1] else -1.0
-        return replace(facts, cluster=cluster, sync_ms=sync_ms, wall_time_s=self.wall_time_s())
+        return replace(statuses, cluster=cluster, sync_ms=sync_ms, wall_time_s=self.wall_time_s())
 
     async def send_probes(self, plan: ProbePlan) -> SentProbes:
         """Send probe packets to machines that want to join, and resolve their names."""

@@ -52,10 +52,12 @@ def _own_copy(view: ClusterView, spec: ResourceSpec, active_role: str) -> Copy:
     """Return the instance on the group's owner."""
     assignment = view.assignments.get(spec.group)
     owner = assignment.record.owner if assignment is not None else 0
-    fact = view.facts.get((owner, spec.group))
-    if spec.is_replicated and (assignment is None or fact is None or fact.record.number != assignment.record.number):
+    status = view.facts.get((owner, spec.group))
+    if spec.is_replicated and (
+        assignment is None or status is None or status.record.number != assignment.record.number
+    ):
         return Copy(0, "Stopped")  # a previous primary may have written the status
-    known = fact.record.resources.get(spec.id) if fact is not None else None
+    known = status.record.resources.get(spec.id) if status is not None else None
     state = known.state if known is not None else "offline"
     active = ROLES.get(state, "Stopped") == "Started"
     return Copy(owner if active else 0, active_role if active else "Stopped", failed=state == "failed")
@@ -67,9 +69,9 @@ def _standbys(view: ClusterView, spec: ResourceSpec) -> Iterator[Copy]:
     if assignment is None or assignment.record.phase != "run":
         return
     for node, known in sorted(view.replicas.get(spec.id, {}).items()):
-        fact = known.record
-        is_present = node in up and fact.incarnation == up[node].record.incarnation
-        follows = fact.complete and fact.is_exact and fact.number == assignment.record.number
+        status = known.record
+        is_present = node in up and status.incarnation == up[node].record.incarnation
+        follows = status.complete and status.is_exact and status.number == assignment.record.number
         if is_present and follows and node != assignment.record.owner:
             yield Copy(node, "Unpromoted")
 

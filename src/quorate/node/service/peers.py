@@ -64,8 +64,8 @@ class PeerEndpoints:
         doubtful = [url for node, url in specs.items() if node in self._silent_nodes]
         if not self._trusts_own_member() and len(self._silent_nodes) + 1 < len(specs):
             doubtful.append(specs.get(context.node, ""))  # this node's member has not been compared yet
-        store_facts = ((node, context.view.store_member_fact(node)) for node in specs)
-        doubtful += [specs[node] for node, fact in store_facts if fact is not None and fact.fails]
+        store_statuses = ((node, context.view.store_member_status(node)) for node in specs)
+        doubtful += [specs[node] for node, status in store_statuses if status is not None and status.fails]
         context.etcd_client.use(self.endpoints(), doubtful)
 
     def endpoints(self) -> list[str]:

@@ -13,7 +13,7 @@ from quorate.core.quorum.recovery import way_to_force
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.configuration import QUORUM_VOTER
-from quorate.model.quorum.store_member import MemberFact
+from quorate.model.quorum.store_member import MemberStatus
 from quorate.model.versions import OWN_SOFTWARE
 from quorate.node.config.settings import password_problem
 from quorate.node.context import NodeContext
@@ -41,7 +41,7 @@ class NodeProblems(LocalValue):
         """Return all current problems of this node."""
         background = self.background
         waits = None if self.context.is_up() else self.links.problem
-        silence, reported = self._silence(), self.context.view.store_member_fact(self.context.node)
+        silence, reported = self._silence(), self.context.view.store_member_status(self.context.node)
         found = (
             background.certificate.problem,
             self._clock() if silence is not None else None,
@@ -109,7 +109,7 @@ class NodeProblems(LocalValue):
     def _older_disk(self) -> Problem | None:
         """Return a problem if this node's etcd member is blocked because of the data on its disk."""
         context = self.context
-        what, known = self.background.member_age.problem(), context.view.store_member_fact(context.node)
+        what, known = self.background.member_age.problem(), context.view.store_member_status(context.node)
         if not what or (known is not None and known.fails):
             return None  # the store already reports this problem to every node
         return older_problem(context.own_spec().name, what)
@@ -119,7 +119,7 @@ class NodeProblems(LocalValue):
 
         The task that writes it to the store can be one of them.
         """
-        failed, known = self.context.supervisor.failures(), self.context.view.store_member_fact(self.context.node)
+        failed, known = self.context.supervisor.failures(), self.context.view.store_member_status(self.context.node)
         if not failed or (known is not None and known.failed_tasks):
             return None
         return task_problem(self.context.own_spec().name, failed)
@@ -138,9 +138,9 @@ class NodeProblems(LocalValue):
     def _taken_port(self) -> Problem | None:
         """Return a problem if another program occupies a port of this node's etcd member."""
         ports, own = self.background.ports, self.context.own_spec()
-        known = self.context.view.store_member_fact(own.node)
+        known = self.context.view.store_member_status(own.node)
         if not ports.port or (known is not None and known.fails):
             return None  # the store already reports this problem to every node
         detail = port_words(ports.port, ports.program)
-        fact = MemberFact(node=own.node, incarnation="", fails=True, detail=detail, port=ports.port)
-        return failing_problem(own.name, fact)
+        status = MemberStatus(node=own.node, incarnation="", fails=True, detail=detail, port=ports.port)
+        return failing_problem(own.name, status)

@@ -96,4 +96,4 @@ class Reactions(LocalValue):
 
 def _affects_nodes(key: str) -> bool:
     """Return True if a change of this key can affect the addresses, timings or endpoints of nodes."""
-    return key.startswith(_ABOUT_NODES) or (key.startswith(keys.FACT) and key.endswith("/store"))
+    return key.startswith(_ABOUT_NODES) or (key.startswith(keys.STATUS) and key.endswith("/store"))

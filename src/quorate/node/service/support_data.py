@@ -84,8 +84,8 @@ class SupportData:
     async def describe(self, node: str, time_s: float) -> MachineDescription:
         """Return this machine's diagnostics, and the names of its logs."""
         reader = self._reader()
-        facts, logs = await in_thread(lambda: (reader.facts(), tuple(reader.logs())))
-        return MachineDescription(node=node, time_s=time_s, facts=facts, logs=logs)
+        diagnostics, logs = await in_thread(lambda: (reader.diagnostics(), tuple(reader.logs())))
+        return MachineDescription(node=node, time_s=time_s, facts=diagnostics, logs=logs)
 
     async def read_log(self, request: LogRequest) -> LogPart:
         """Return the part of a log that ends at a certain byte. Raises Refused if there is no such log."""
@@ -123,7 +123,7 @@ class _Reader(LocalValue):
         shown = (replace(line, text=without_secrets(line.text, hidden)[:LINE_LENGTH]) for line in newest)
         return ResourceLog(lines=tuple(shown))
 
-    def facts(self) -> dict[str, str]:
+    def diagnostics(self) -> dict[str, str]:
         found = {name: _output(words) for name, words in PROGRAMS.items()}
         found |= {name: _content(Path(path)) for name, path in FILES.items()}
         found["node.toml"] = re.sub(r"://.*@", "://***@", _content(self._paths.settings))  # the password of a proxy

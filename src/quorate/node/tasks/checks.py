@@ -79,7 +79,7 @@ class CheckTask:
     async def _write(self, name: str, spec: Known[CheckSpec] | None, result: CheckReport | None) -> None:
         """Write or delete a result. If that fails, the result is reported again after the next run of the check."""
         node, own = self._context.node, name.casefold()
-        member, key = self._context.view.authority.members.get(node), keys.fact_check(node, own)
+        member, key = self._context.view.authority.members.get(node), keys.status_check(node, own)
         if member is None:
             return
         guards = (Unchanged(keys.member(node), member.revision), guard(keys.SPEC_CHECK + own, spec))

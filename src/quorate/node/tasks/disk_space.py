@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Iterable
 from pathlib import Path
 from typing import Final
 
-from quorate.control.execution.group_state import resource_fact
+from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.files.mounts import is_network_source
 from quorate.model.base import replace
@@ -105,7 +105,7 @@ class DiskSpaceTask:
             spec
             for spec in (known.record for _, known in sorted(view.stored_resources.items()))
             if node in view.replicas.get(spec.id, ())
-            or (spec.group in owned and resource_fact(view, spec).state == "online")
+            or (spec.group in owned and resource_status(view, spec).state == "online")
         ]
 
     async def _look(self, directories: tuple[Path, ...], resource: str, enough_bytes: int) -> list[FullDisk]:

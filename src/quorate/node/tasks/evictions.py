@@ -66,10 +66,10 @@ class EvictionTask:
             return
         url = known.record.peer_url
         mine = next((member.id for member in members if url in member.peerURLs), None)
-        facts = await self._store.read(prefixes=[f"{keys.FACT}{node}/"])
+        statuses = await self._store.read(prefixes=[f"{keys.STATUS}{node}/"])
         at = self._context.wall_time()  # for display
         at_s = self._context.wall_time_s()  # for the rejoin delay
-        step = next_eviction_step(self._view, node, mine, [item.key for item in facts.items], at, at_s)
+        step = next_eviction_step(self._view, node, mine, [item.key for item in statuses.items], at, at_s)
         match step:
             case EvictionWait(why=why):
                 if why:

@@ -24,7 +24,7 @@ from quorate.core.network.discovery import Findings, discover, is_other_machine,
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.records import Absent, Guard, Put, Unchanged, WatchBatch, Write, guard
-from quorate.model.topology import AdapterFact, AdaptersFact
+from quorate.model.topology import AdaptersStatus, AdapterStatus
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
@@ -105,20 +105,20 @@ class NetworkTask:
             return True  # a change of the missing record starts the next check
         if found is not None:  # otherwise the kernel does not report the interfaces
             self._own_addresses = frozenset((one.interface_index, one.address) for one in found[1])
-            key, known = keys.fact(context.node, "adapters"), view.adapters.get(context.node)
+            key, known = keys.status(context.node, "adapters"), view.adapters.get(context.node)
             reported = reportable(view, _interfaces(*found))
             changed_at_s = known.record.other_machine_at_s if known is not None else 0.0
             if known is not None and is_other_machine(known.record.adapters, reported):
                 changed_at_s = context.wall_time_s()
-            fact = AdaptersFact(
+            status = AdaptersStatus(
                 node=context.node,
                 incarnation=context.membership.incarnation,
                 adapters=reported,
                 other_machine_at_s=changed_at_s,
             )
-            if known is None or known.record != fact:
+            if known is None or known.record != status:
                 before = guard(key, known)
-                if not (await context.store.commit([*guards, before], [Put(key, encode(fact))])).succeeded:
+                if not (await context.store.commit([*guards, before], [Put(key, encode(status))])).succeeded:
                     return False
         return await self._record(discover(view)) if context.leads() else True
 
@@ -166,10 +166,10 @@ class NetworkTask:
         return (await self._context.store.commit(guards, writes)).succeeded
 
 
-def _interfaces(links: list[Link], addresses: list[InterfaceAddress]) -> list[AdapterFact]:
+def _interfaces(links: list[Link], addresses: list[InterfaceAddress]) -> list[AdapterStatus]:
     """Return the network interfaces of this machine, except loopback, with their addresses."""
     return [
-        AdapterFact(
+        AdapterStatus(
             name=link.name,
             hardware_address=link.hardware_address,
             has_link=link.has_link,

@@ -22,7 +22,7 @@ CHECK_MEMBERS_EVERY: Final = 5
 RAREST_CHECK: Final = 30
 """Responsive etcd members are probed only once in 5 to 30 checks: the more nodes probe, the less often."""
 MAX_MISSES: Final = 3
-FACT_DELAY_S: Final = 1.0
+STATUS_DELAY_S: Final = 1.0
 """Seconds until a node has certainly written to the store which nodes it hears."""
 
 
@@ -66,7 +66,7 @@ class PeerReachabilityTask:
         view, timings = self._view, self._context.timings
         last_turn_s = paths_turn_s(view, max(view.nodes, default=0), timings)
         view.blocked_pairs = self._silence.look(
-            view, boot_time_s(), timings.takeover_bound_s + last_turn_s + FACT_DELAY_S
+            view, boot_time_s(), timings.takeover_bound_s + last_turn_s + STATUS_DELAY_S
         )
         asking = sorted(view.authority.voters & view.authority.joins.keys() - view.authority.up().keys())
         answers = await asyncio.gather(*(self._serves(node) for node in asking))

@@ -40,12 +40,12 @@ class Wake:
         self._event.clear()
 
 
-async def write_report(context: NodeContext, kind: keys.FactKind, known: Known[V] | None, fact: V) -> bool:
+async def write_report(context: NodeContext, kind: keys.StatusKind, known: Known[V] | None, status: V) -> bool:
     """Write one of this node's status records. Return False if another write came first. Raises StoreError.
 
     `known` is the last record of this kind. Nothing is written after an eviction, or if another process has become this
     node.
     """
-    key, member = keys.fact(context.node, kind), context.view.authority.members[context.node]
+    key, member = keys.status(context.node, kind), context.view.authority.members[context.node]
     guards = (Unchanged(keys.member(context.node), member.revision), guard(key, known))
-    return (await context.store.commit(guards, [Put(key, encode(fact))])).succeeded
+    return (await context.store.commit(guards, [Put(key, encode(status))])).succeeded

@@ -17,7 +17,7 @@ from quorate.files.paths import write_file
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.registered_type import RegisteredType
-from quorate.model.resources.type_reports import TypesFact
+from quorate.model.resources.type_reports import TypesStatus
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.reports import Wake, write_report
@@ -67,7 +67,7 @@ class TypeReportTask:
             except StoreError as problem:
                 log.warning("resource types", detail=f"the report about resource types waits: {problem}")
 
-    def _examine(self, used: list[str], removed: Collection[str]) -> TypesFact:
+    def _examine(self, used: list[str], removed: Collection[str]) -> TypesStatus:
         """Read the types of these names, which can take seconds."""
         types, unusable, versions = self._types(), dict[str, str](), dict[str, str]()
         for name in removed:
@@ -77,12 +77,12 @@ class TypeReportTask:
                 unusable[name] = reason
             elif (manifest := types.find(name)) is not None and manifest.code_version:
                 versions[name] = manifest.code_version
-        return TypesFact(unusable=unusable, versions=versions)
+        return TypesStatus(unusable=unusable, versions=versions)
 
-    async def _report(self, report: TypesFact) -> None:
+    async def _report(self, report: TypesStatus) -> None:
         """Write the report to the store if it has changed. If another write comes first, retry later."""
         known = self._context.view.types.get(self._context.node)
-        if report == (known.record if known is not None else TypesFact()):
+        if report == (known.record if known is not None else TypesStatus()):
             return
         if not await write_report(self._context, "types", known, report):
             self.wake.repeat()

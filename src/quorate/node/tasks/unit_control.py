@@ -16,7 +16,7 @@ from quorate.files.unit_permissions import permission_path, take_control
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.unit_forms import UnitForm
-from quorate.model.resources.units import UnitsFact, UnitState, is_needed_by_machine, unit_of
+from quorate.model.resources.units import UnitsStatus, UnitState, is_needed_by_machine, unit_of
 from quorate.model.resources.workload import wants_online
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -59,15 +59,15 @@ class UnitControlTask:
                 self.wake.repeat()
                 await asyncio.sleep(RETRY_S)
 
-    async def _take_control(self) -> UnitsFact:
+    async def _take_control(self) -> UnitsStatus:
         """Take control of all units that resources use, and release the others. Return the report about them."""
         context = self._context
         specs = (known.record for known in context.view.stored_resources.values())
         wanted = {unit: spec.group for spec in specs if (unit := unit_of(spec.type))}
         states: dict[str, UnitState] = dict.fromkeys(wanted, "missing")
-        fact = UnitsFact(node=context.node, incarnation=context.membership.incarnation, units=states)
+        reported = UnitsStatus(node=context.node, incarnation=context.membership.incarnation, units=states)
         if not self._has_systemd:
-            return fact
+            return reported
         # A tampered backup can name a unit that the machine needs.
         found = {unit: await systemd.examine(unit) for unit in wanted if not is_needed_by_machine(unit)}
         forms = {unit: form for unit, (status, form) in found.items() if status.exists}
@@ -90,7 +90,7 @@ class UnitControlTask:
         unusable = {unit: why for unit, form in forms.items() if (why := form.fault or form.refusal)}
         states |= {unit: "missing" for unit in unusable if states[unit] != "running"}
         needs_stop = {unit: form.needs_stop for unit, form in forms.items() if form.needs_stop}
-        return replace(fact, units=states, unusable=unusable, needs_stop=needs_stop)
+        return replace(reported, units=states, unusable=unusable, needs_stop=needs_stop)
 
     async def _stop(self, unit: str, form: UnitForm) -> bool:
         """Stop a unit that runs outside of the cluster. Return False if the stop has not finished yet."""
@@ -115,13 +115,13 @@ class UnitControlTask:
             and wants_online(view.intent(group))
         )
 
-    async def _report(self, fact: UnitsFact) -> bool:
+    async def _report(self, status: UnitsStatus) -> bool:
         """Write the report to the store. Return False if the write must be retried."""
         context = self._context
         known = context.view.units.get(context.node)
-        if (known.record if known is not None else None) == fact or (known is None and not fact.units):
+        if (known.record if known is not None else None) == status or (known is None and not status.units):
             return True
-        return await write_report(context, "units", known, fact)
+        return await write_report(context, "units", known, status)
 
 
 async def _runs_outside(unit: str, form: UnitForm, *, runs: bool) -> bool:

@@ -18,7 +18,7 @@ from quorate.files.processes import send_signal
 from quorate.model import keys
 from quorate.model.base import Damaged, Value, decode, encode, replace
 from quorate.model.problems import Problem
-from quorate.model.resources.unmanaged import MACHINE_TYPE, ServersFact, UnmanagedServer
+from quorate.model.resources.unmanaged import MACHINE_TYPE, ServersStatus, UnmanagedServer
 from quorate.model.resources.workload import ResourceSpec, should_be_online
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
@@ -71,7 +71,7 @@ class UnmanagedServerTask:
     def __init__(self, context: NodeContext, sentinel: int, search_timeout_s: float = SEARCH_TIMEOUT_S) -> None:
         self._context = context
         self.wake = Wake((keys.SPEC_RESOURCE, keys.INTENT_GROUP, keys.MEMBER), IDLE_INTERVAL_S)
-        self.report = ServersFact()
+        self.report = ServersStatus()
         self._watches: Mapping[str, Watch] = {}
         self._must_save, self._must_report = asyncio.Event(), asyncio.Event()
         self._searches = {kind: ServerSearch(kind, sentinel, search_timeout_s) for kind in FINDERS}
@@ -138,7 +138,7 @@ class UnmanagedServerTask:
             self._stopped[resource] = now_s, self._stopping.pop(resource)[1]
         self._stopped = {r: one for r, one in self._stopped.items() if r in watches and now_s < one[0] + SHOWN_S}
         stopped = {resource: shown for resource, (_, shown) in self._stopped.items()}
-        self.report = ServersFact(running=running, stopped=stopped, guarded=dict(self._guarded), unchecked=unchecked)
+        self.report = ServersStatus(running=running, stopped=stopped, guarded=dict(self._guarded), unchecked=unchecked)
         self._must_report.set()
         return bool(new) or any(now_s < since_s + 2 * GRACE_S for since_s, _ in self._stopping.values())
 
@@ -227,9 +227,9 @@ class UnmanagedServerTask:
             await self._must_report.wait()
             self._must_report.clear()
             if context.is_up() and replace(servers_report(context.view, context.node), incarnation="") != self.report:
-                fact = replace(self.report, incarnation=context.membership.incarnation)
+                status = replace(self.report, incarnation=context.membership.incarnation)
                 with contextlib.suppress(StoreError):  # the next search retries
-                    await write_report(context, "servers", context.view.servers.get(context.node), fact)
+                    await write_report(context, "servers", context.view.servers.get(context.node), status)
 
     def problems(self) -> list[Problem]:
         """Return the problems that the store does not show yet."""

@@ -17,7 +17,7 @@ from quorate.model import keys
 from quorate.model.base import Value, encode, replace
 from quorate.model.problems import Problem, Refused
 from quorate.model.records import Put
-from quorate.model.resources.type_reports import TypesFact
+from quorate.model.resources.type_reports import TypesStatus
 from quorate.node.service.decisions.loop import ServiceDecisions
 from quorate.schema.nodes import EvictRequest
 from simulator.cluster import SimCluster
@@ -61,7 +61,7 @@ class Site(SimCluster):
         self._changes = itertools.count(1)
         self.evicted: set[int] = set()
         for number in self.nodes:
-            self.put(f"{keys.FACT}{number}/types", TypesFact(versions={"sim": "1"}))
+            self.put(f"{keys.STATUS}{number}/types", TypesStatus(versions={"sim": "1"}))
 
     def wait(self, for_s: float, until: Callable[[], object] = lambda: False) -> None:
         """Let the cluster run for some seconds, or until the condition is true."""
@@ -113,8 +113,8 @@ class Site(SimCluster):
         if self.command(self.records(), lambda view, made: evict_node(view, f"node{number}", EvictRequest(), made)):
             return
         self.shut_down(number)
-        facts = [item.key for item in self.engine.read(prefixes=[f"{keys.FACT}{number}/"]).items]
-        while isinstance(step := next_eviction_step(self.records(), number, None, facts, "", 0.0), Commit):
+        statuses = [item.key for item in self.engine.read(prefixes=[f"{keys.STATUS}{number}/"]).items]
+        while isinstance(step := next_eviction_step(self.records(), number, None, statuses, "", 0.0), Commit):
             self.store.execute(step.guards, step.writes)
             self.counts[(0, "node evicted")] += step.removes
         self.evicted.add(number)

@@ -12,7 +12,7 @@ from quorate.core.replication.durability import InForce, Policy, UseSetting, Wri
 from quorate.files.drbd import Status
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.replication import DurabilityRecord, ReplicaFact, ReplicationRecord, Setting
+from quorate.model.resources.replication import DurabilityRecord, ReplicaStatus, ReplicationRecord, Setting
 from quorate.model.resources.resource_type import complete_properties
 from quorate.model.resources.workload import Assignment
 from quorate.resources.replicated_disk.manifest import MANIFEST
@@ -35,7 +35,7 @@ class Database:
 
     assignment: Assignment = field(default_factory=lambda: Assignment(group="g", owner=1, incarnation="0", number=1))
     record: ReplicationRecord = field(default_factory=ReplicationRecord)
-    facts: dict[int, ReplicaFact] = field(default_factory=dict)
+    statuses: dict[int, ReplicaStatus] = field(default_factory=dict)
     values: dict[str, bytes] = field(default_factory=dict)
     stopped: int = 0
     """The number of the last assignment under which the owner has reported that nothing runs."""
@@ -155,24 +155,24 @@ class Node:
             return
         if self.in_force is not None:
             await self._end()
-        fact = await self._report(seen)
+        status = await self._report(seen)
         if self.owns(seen) and seen.phase == "run":
-            await self._start(seen, record, fact)
+            await self._start(seen, record, status)
         else:
-            await self._stand_by(seen, record, fact)
+            await self._stand_by(seen, record, status)
 
     async def _end(self) -> None:
         self.takes_writes = False
         await self.disk.terminate()
         self.in_force = self._step = None
 
-    async def _report(self, seen: Assignment) -> ReplicaFact:
+    async def _report(self, seen: Assignment) -> ReplicaStatus:
         position = await self.disk.position() if self._sealed or self._is_complete else None
         fits = await self.disk.fits() if self._step is not None or position is None else True
         await self.reach_database()
-        previous = self.database.facts.get(self.number, ReplicaFact(incarnation=""))
+        previous = self.database.statuses.get(self.number, ReplicaStatus(incarnation=""))
         order = position.order if position is not None else ()
-        self.database.facts[self.number] = fact = ReplicaFact(
+        self.database.statuses[self.number] = status = ReplicaStatus(
             incarnation=str(self.incarnation),
             number=self._sealed,
             data="data",
@@ -182,9 +182,9 @@ class Node:
             is_exact=position is not None,
             fits=fits,
         )
-        if self.owns(seen) and (seen.phase == "stop" or (self.database.record.data and not fact.complete)):
+        if self.owns(seen) and (seen.phase == "stop" or (self.database.record.data and not status.complete)):
             self.database.stopped = seen.number
-        return fact
+        return status
 
     async def _write(self, seen: Assignment, previous: ReplicationRecord, record: ReplicationRecord) -> None:
         await self.reach_database()
@@ -192,22 +192,22 @@ class Node:
             raise NotStored("a guard has failed")
         self.database.record = record
 
-    async def _start(self, seen: Assignment, record: ReplicationRecord, fact: ReplicaFact) -> None:
+    async def _start(self, seen: Assignment, record: ReplicationRecord, status: ReplicaStatus) -> None:
         if not record.data:
             await self.disk.create()
             self._is_complete = True
             first = ReplicationRecord(data="data", durability=(DurabilityRecord(primary=self.number),), generation=1)
             await self._write(seen, record, first)
-        elif replica.may_lead(self.number, record, fact):
-            is_alone = self._is_not_followed or (fact.is_exact and self.disk.must_start_alone())
+        elif replica.may_lead(self.number, record, status):
+            is_alone = self._is_not_followed or (status.is_exact and self.disk.must_start_alone())
             if (needed := record_for_start(record, POLICY, () if is_alone else REPLICAS)) != record:
                 await self._write(seen, record, needed)
             else:
-                await self._promote(seen, record, fact)
+                await self._promote(seen, record, status)
 
-    async def _promote(self, seen: Assignment, record: ReplicationRecord, fact: ReplicaFact) -> None:
+    async def _promote(self, seen: Assignment, record: ReplicationRecord, status: ReplicaStatus) -> None:
         setting, note = record.durability[-1].setting, self.device.note
-        self.disk.promotion = Promotion(record.generation, _names(setting), setting.copies, fact.highest)
+        self.disk.promotion = Promotion(record.generation, _names(setting), setting.copies, status.highest)
         self._sealed, self._is_not_followed, self._step = seen.number, False, None
         try:
             await self.disk.online()
@@ -228,7 +228,7 @@ class Node:
                 await self._end()
             return
         found = await self.disk.followers()
-        complete = {n for n, fact in self.database.facts.items() if fact.complete and n not in record.incomplete}
+        complete = {n for n, status in self.database.statuses.items() if status.complete and n not in record.incomplete}
         followers = {n: found[REPLICAS[n].node] for n in complete if REPLICAS[n].node in found}
         match next_step(record, self.number, in_force, followers, None, POLICY, ()):
             case WriteRecord(record=changed):
@@ -239,8 +239,8 @@ class Node:
             case None:
                 pass
 
-    async def _stand_by(self, seen: Assignment, record: ReplicationRecord, fact: ReplicaFact) -> None:
-        match step := replica.replica_step(self.number, seen, record, fact, fits=fact.fits):
+    async def _stand_by(self, seen: Assignment, record: ReplicationRecord, status: ReplicaStatus) -> None:
+        match step := replica.replica_step(self.number, seen, record, status, fits=status.fits):
             case replica.Seal():
                 await self.disk.seal()
                 self._sealed, self._step = seen.number, None

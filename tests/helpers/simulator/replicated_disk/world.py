@@ -126,7 +126,7 @@ class World:
             if database.stopped == now.number or now.incarnation != str(owner.incarnation):
                 database.assignment = with_phase(now, phase="choose")
         else:
-            positions = answers(database.facts, record, now.number)
+            positions = answers(database.statuses, record, now.number)
             # Decision 0267 leaves it open that a primary has not noted its failure, and that its standby is late.
             is_patient = self._is_failure_unnoted or self._chance.random() < 0.9
             if not missing_answers(record, positions) and (3 - now.owner in positions or not is_patient):
@@ -137,7 +137,7 @@ class World:
                 self.choices += 1
                 self.equal_starts += len(set(positions.values())) < len(positions)
                 database.record = with_new_primary(record, chosen, positions, POLICY)
-                incarnation = database.facts[chosen].incarnation
+                incarnation = database.statuses[chosen].incarnation
                 database.assignment = with_phase(now, phase="run", owner=chosen, incarnation=incarnation, to=0)
 
     # ---------------------------------------------------------------- faults

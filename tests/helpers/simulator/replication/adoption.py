@@ -7,10 +7,10 @@ from enum import Enum
 
 from quorate.core.replication.adoption import Adopt, adoption_of, adoption_step, identity, with_adoption
 from quorate.model.base import replace
-from quorate.model.resources.replication import Adoption, ReplicaFact, ReplicationRecord
+from quorate.model.resources.replication import Adoption, ReplicaStatus, ReplicationRecord
 from quorate.model.resources.workload import Assignment
 from quorate.runtime.overriding import override
-from simulator.replication.cluster_records import FACT, Write
+from simulator.replication.cluster_records import STATUS, Write
 from simulator.replication.database import ReplicatedDatabase
 from simulator.replication.replicas import Change, Node, Primary, position_of
 from simulator.replication.rules import Broke
@@ -61,7 +61,7 @@ class AdoptingDatabase(ReplicatedDatabase):
                 return
             for one in previous:
                 one.primary = None
-        made = with_adoption(record, Adoption(node=node.number), self.nodes, records.facts.values())
+        made = with_adoption(record, Adoption(node=node.number), self.nodes, records.statuses.values())
         source = self.chance.choice(list(self.nodes.values())).disk.log
         name, log = "data", source[: self.chance.randint(0, len(source))]
         if self.chance.random() < 0.3:
@@ -109,13 +109,13 @@ class AdoptingDatabase(ReplicatedDatabase):
             raise Broke(f"node {node.number} has given up its data, although the named data may not exist")
 
     def _adopt(self, node: Node, record: ReplicationRecord) -> None:
-        disk, view, fact = node.disk, node.view, self._fact(node)
-        if self.fault is BrokenAdoption.OLDER_DECISION and adoption_of(fact.data) > adoption_of(record.data):
-            fact = replace(fact, data="")
+        disk, view, status = node.disk, node.view, self._status(node)
+        if self.fault is BrokenAdoption.OLDER_DECISION and adoption_of(status.data) > adoption_of(record.data):
+            status = replace(status, data="")
         name, log, in_archive = self._named[adoption_of(record.data)]
         known = replace(record, generation=0) if self.fault is BrokenAdoption.GENERATION_OF_THE_DATA else record
         used = 0 if self.fault is BrokenAdoption.GENERATION_OF_THE_CLUSTER else in_archive
-        match adoption_step(known, view.assignment.number, fact, view.facts.get(f"{FACT}{node.number}"), used):
+        match adoption_step(known, view.assignment.number, status, view.statuses.get(f"{STATUS}{node.number}"), used):
             case Adopt(adoption=adoption):
                 if adoption < adoption_of(disk.data):
                     raise Broke(f"node {node.number} has gone back to the data of an older decision")
@@ -152,14 +152,14 @@ class AdoptingDatabase(ReplicatedDatabase):
             raise Broke(f"node {primary.node} has acknowledged changes of data that were given up")
 
     @override
-    def _fact(self, node: Node) -> ReplicaFact:
-        fact, known = super()._fact(node), node.view.facts.get(f"{FACT}{node.number}")
+    def _status(self, node: Node) -> ReplicaStatus:
+        status, known = super()._status(node), node.view.statuses.get(f"{STATUS}{node.number}")
         if self.fault is BrokenAdoption.OLD_COPIES_COUNT and node.view.replication.adoption is None:
-            fact = replace(fact, data=node.view.replication.data)
-        return fact if known is not None and known.data == fact.data else replace(fact, highest=fact.position)
+            status = replace(status, data=node.view.replication.data)
+        return status if known is not None and known.data == status.data else replace(status, highest=status.position)
 
     @override
     def _put_disk_back(self, node: Node) -> None:
-        known = self.records.facts.get(f"{FACT}{node.number}")
+        known = self.records.statuses.get(f"{STATUS}{node.number}")
         if known is not None and known.data == node.disk.data:  # otherwise it has not reported what it has
             super()._put_disk_back(node)

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from quorate.model.resources.replication import ReplicaFact, ReplicationRecord
+from quorate.model.resources.replication import ReplicaStatus, ReplicationRecord
 from quorate.model.resources.workload import Assignment
 from simulator.replication.rules import Broke
 
 NOTHING = ReplicationRecord()
-FACT = "fact "
+STATUS = "fact "
 
 
 @dataclass(frozen=True, slots=True)
@@ -19,8 +19,8 @@ class Records:
 
     assignment: Assignment
     replication: ReplicationRecord = NOTHING
-    facts: Mapping[str, ReplicaFact] = field(default_factory=dict)
-    """What each node reports about its replica, by its key: `FACT` and the node."""
+    statuses: Mapping[str, ReplicaStatus] = field(default_factory=dict)
+    """What each node reports about its replica, by its key: `STATUS` and the node."""
     revisions: Mapping[str, int] = field(default_factory=dict)
 
     @property
@@ -28,9 +28,9 @@ class Records:
         """Return the number of the last change."""
         return max(self.revisions.values(), default=0)
 
-    def facts_by_node(self) -> dict[int, ReplicaFact]:
+    def statuses_by_node(self) -> dict[int, ReplicaStatus]:
         """Return what each node reports about its replica."""
-        return {int(key.removeprefix(FACT)): fact for key, fact in self.facts.items()}
+        return {int(key.removeprefix(STATUS)): status for key, status in self.statuses.items()}
 
 
 Write = tuple[Mapping[str, int], Mapping[str, object]]
@@ -50,7 +50,10 @@ def revised(records: Records, write: Write) -> Records | None:
     is_adopted = records.replication.adoption is not None or replication.adoption is not None
     if records.replication.data not in {"", replication.data} and not is_adopted:
         raise Broke("data were created from nothing a second time")
-    facts = {key: fact for key, fact in written.items() if isinstance(fact, ReplicaFact)}
+    statuses = {key: status for key, status in written.items() if isinstance(status, ReplicaStatus)}
     return Records(
-        assignment, replication, {**records.facts, **facts}, {**records.revisions, **dict.fromkeys(written, following)}
+        assignment,
+        replication,
+        {**records.statuses, **statuses},
+        {**records.revisions, **dict.fromkeys(written, following)},
     )

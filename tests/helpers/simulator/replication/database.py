@@ -23,13 +23,13 @@ from quorate.core.replication.replica import Follow, NoteComplete, NoteIncomplet
 from quorate.model.base import replace
 from quorate.model.resources.replication import (
     DurabilityRecord,
-    ReplicaFact,
+    ReplicaStatus,
     ReplicationRecord,
     Setting,
 )
 from quorate.model.resources.workload import Assignment
 from simulator.replication.accepted_loss import AcceptableLoss, AcceptedLoss
-from simulator.replication.cluster_records import FACT, Records, Write, revised
+from simulator.replication.cluster_records import STATUS, Records, Write, revised
 from simulator.replication.event_mix import WEIGHTS, cumulative_weights
 from simulator.replication.policies import Policies, draw_policy
 from simulator.replication.replicas import Change, Disk, Node, Primary, position_of
@@ -207,8 +207,8 @@ class ReplicatedDatabase:
     def _check_every_choice(self) -> None:
         """Check that every choice that the rules would allow now finds a replica with all acknowledged changes."""
         record = self.records.replication
-        facts = {node.number: replace(self._fact(node), number=1) for node in self.nodes.values()}
-        positions = self._rules.positions(record, facts, 1)
+        statuses = {node.number: replace(self._status(node), number=1) for node in self.nodes.values()}
+        positions = self._rules.positions(record, statuses, 1)
         for size in range(1, len(positions) + 1):
             for answering in combinations(positions, size):
                 chosen = self._rules.chosen(record, {node: positions[node] for node in answering}, ())
@@ -239,14 +239,14 @@ class ReplicatedDatabase:
                 # A group that was on hold for a time has another owner now, which never was the primary.
                 self._change(view, phase="choose", owner=self.chance.choice([now.owner, now.owner, *self.nodes]))
         elif now.phase == "stop":
-            fact = view.facts.get(f"{FACT}{now.owner}")
-            if not self.nodes[now.owner].up or (fact is not None and fact.number == now.number):
+            status = view.statuses.get(f"{STATUS}{now.owner}")
+            if not self.nodes[now.owner].up or (status is not None and status.number == now.number):
                 self._commit(view, ("assignment",), assignment=replace(now, number=now.number + 1, phase="choose"))
         elif now.phase == "choose":
             self._choose(view, now)
 
     def _choose(self, view: Records, now: Assignment) -> None:
-        record, facts, number = view.replication, view.facts_by_node(), now.number
+        record, statuses, number = view.replication, view.statuses_by_node(), now.number
         if not record.data:  # no data were created yet, so any node may begin
             owner = self.chance.choice([node for node in self.nodes if node not in self._rules.policy.never_primary])
             self._commit(
@@ -256,8 +256,8 @@ class ReplicatedDatabase:
             )
             return
         if self.broken is Broken.OLD_POSITIONS:
-            facts = {node: replace(fact, number=number) for node, fact in facts.items()}
-        positions = self._rules.positions(record, facts, number)
+            statuses = {node: replace(status, number=number) for node, status in statuses.items()}
+        positions = self._rules.positions(record, statuses, number)
         others = [node for node in self.nodes if node != now.owner]
         owner = self._rules.chosen(record, positions, (now.to, *others))
         after_loss = not owner and bool(positions) and (self.acceptable is not None or self.accepted.holds_for(number))
@@ -294,7 +294,7 @@ class ReplicatedDatabase:
         if node.primary is not None and now.number <= node.primary.number:
             return
         node.primary = None  # a former primary ends all its processes before it does anything else
-        match replica_step(node.number, now, view.replication, self._fact(node), fits=node.fits):
+        match replica_step(node.number, now, view.replication, self._status(node), fits=node.fits):
             case Seal(number=number):
                 disk.number = number
                 if self.broken is not Broken.NO_SEALS:
@@ -320,7 +320,7 @@ class ReplicatedDatabase:
         if node.primary is None or node.primary.number != now.number:
             if not record.data or (self.broken is Broken.CREATE_AGAIN and not disk.log):
                 self._create(node)
-            elif may_lead(node.number, record, self._fact(node)) or self.broken is Broken.INCOMPLETE_COUNTS:
+            elif may_lead(node.number, record, self._status(node)) or self.broken is Broken.INCOMPLETE_COUNTS:
                 self._start(node, now.number, record)
             return
         primary = node.primary
@@ -332,7 +332,7 @@ class ReplicatedDatabase:
         }
         ordered = Ordered(setting=primary.ordered) if primary.ordered is not None else None
         ordered = None if self.broken is Broken.FORGOTTEN_ORDER else ordered
-        needing_copy = {other for other, fact in view.facts_by_node().items() if fact.needs_copy(record.data)}
+        needing_copy = {other for other, status in view.statuses_by_node().items() if status.needs_copy(record.data)}
         leaving = self.nodes.keys() - followers if self.broken is Broken.ABSENT_MEMBER_RELEASED else needing_copy
         leaving = set() if self.broken is Broken.MEMBER_NEVER_RELEASED else leaving
         policy = self.policies.of(node.number)
@@ -398,10 +398,10 @@ class ReplicatedDatabase:
         previous = [one for one in record.durability if one.primary != node.number]
         self.counts["another primary"] += bool(previous)
 
-    def _fact(self, node: Node) -> ReplicaFact:
-        disk, known = node.disk, node.view.facts.get(f"{FACT}{node.number}")
+    def _status(self, node: Node) -> ReplicaStatus:
+        disk, known = node.disk, node.view.statuses.get(f"{STATUS}{node.number}")
         position = position_of(disk.log)
-        return ReplicaFact(
+        return ReplicaStatus(
             incarnation="",
             number=disk.number,
             data=disk.data,
@@ -413,8 +413,8 @@ class ReplicatedDatabase:
 
     def report(self, node: Node) -> None:
         """Let a node report its replica."""
-        key = f"{FACT}{node.number}"
-        self._commit(node.view, (key,), node, **{key: self._fact(node)})
+        key = f"{STATUS}{node.number}"
+        self._commit(node.view, (key,), node, **{key: self._status(node)})
 
     # ---------------------------------------------------------------- replication
 
@@ -491,7 +491,7 @@ class ReplicatedDatabase:
         The rules cannot notice the loss of what a replica never reported. The node reads the records again when it
         starts with this disk.
         """
-        previous, known = node.old_disk, self.records.facts.get(f"{FACT}{node.number}")
+        previous, known = node.old_disk, self.records.statuses.get(f"{STATUS}{node.number}")
         node.old_disk = copy(node.disk)
         if previous is None or known is None or known.highest < position_of(node.disk.log):
             return

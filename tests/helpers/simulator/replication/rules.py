@@ -15,7 +15,7 @@ from quorate.core.replication.choice import (
 )
 from quorate.core.replication.durability import Policy
 from quorate.model.base import replace
-from quorate.model.resources.replication import Position, ReplicaFact, ReplicationRecord
+from quorate.model.resources.replication import Position, ReplicaStatus, ReplicationRecord
 
 
 class Broken(Enum):
@@ -86,13 +86,13 @@ class ChoiceRules:
         self.policy = Policy()
 
     def positions(
-        self, record: ReplicationRecord, facts: Mapping[int, ReplicaFact], number: int
+        self, record: ReplicationRecord, statuses: Mapping[int, ReplicaStatus], number: int
     ) -> dict[int, Position]:
         """Return the positions that count for a choice under this number, by node."""
         if self.broken is Broken.INCOMPLETE_COUNTS:
-            facts = {node: replace(fact, complete=True, data=record.data) for node, fact in facts.items()}
+            statuses = {node: replace(status, complete=True, data=record.data) for node, status in statuses.items()}
             record = replace(record, incomplete=())
-        return answers(facts, record, number)
+        return answers(statuses, record, number)
 
     def chosen(self, record: ReplicationRecord, positions: Mapping[int, Position], preferred: Sequence[int]) -> int:
         """Return the node that becomes primary if only these replicas answer; 0 if they are not enough."""

@@ -22,18 +22,18 @@ from quorate.model.maintenance import ResourceMaintenance
 from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.nodes import NodeIntent, NodeSpec
 from quorate.model.records import Absent, Change, Committed, KeyValue, Position, Put, Unchanged
-from quorate.model.resources.units import UnitsFact, UnitState
+from quorate.model.resources.units import UnitsStatus, UnitState
 from quorate.model.resources.workload import (
     Assignment,
-    GroupFact,
     GroupIntent,
     GroupSpec,
+    GroupStatus,
     Move,
-    ResourceFact,
     ResourceFlags,
     ResourceSpec,
+    ResourceStatus,
 )
-from quorate.node.service.decisions.group_owner import TRANSIENT_FACT_DELAY_S
+from quorate.node.service.decisions.group_owner import TRANSIENT_STATUS_DELAY_S
 from quorate.node.service.decisions.loop import ServiceDecisions
 from quorate.node.service.decisions.outputs import HostCommand, Output, ReplicaOrder, StoreRequest
 
@@ -66,7 +66,7 @@ def owner_of_a_group(wall_s: Callable[[], float] = lambda: 0.0) -> ServiceDecisi
     return loop
 
 
-def facts_in(outputs: Iterable[Output]) -> list[CommitRequest]:
+def statuses_in(outputs: Iterable[Output]) -> list[CommitRequest]:
     """Return the requests to write facts."""
     asked = [output.request for output in outputs if isinstance(output, StoreRequest)]
     return [
@@ -76,26 +76,26 @@ def facts_in(outputs: Iterable[Output]) -> list[CommitRequest]:
     ]
 
 
-def facts(loop: ServiceDecisions) -> CommitRequest:
+def statuses(loop: ServiceDecisions) -> CommitRequest:
     """Return the request to write facts, which the loop makes after a passing state has lasted long enough."""
     loop.step(1.0)
-    assert not facts_in(loop.take())
+    assert not statuses_in(loop.take())
     assert loop.deadline is not None
-    assert loop.deadline <= 1.0 + TRANSIENT_FACT_DELAY_S
-    loop.step(1.0 + TRANSIENT_FACT_DELAY_S)
-    (request,) = facts_in(loop.take())
+    assert loop.deadline <= 1.0 + TRANSIENT_STATUS_DELAY_S
+    loop.step(1.0 + TRANSIENT_STATUS_DELAY_S)
+    (request,) = statuses_in(loop.take())
     return request
 
 
 def test_group_state_is_written_only_if_incarnation_and_old_state_are_the_same() -> None:
     """Simulation seed 93 of 22 November: a late request undid a newer fact, and a group was never started again."""
-    key = keys.fact_group(2, "g")
-    first = facts(owner_of_a_group())
+    key = keys.status_group(2, "g")
+    first = statuses(owner_of_a_group())
     assert Unchanged(keys.member(2), 14) in first.guards
     assert Absent(key) in first.guards
     loop = owner_of_a_group()
-    loop.watched(Position(1, 31), [Change(key, encode(GroupFact(group="g", incarnation="2.z", number=1)), 31)])
-    assert Unchanged(key, 31) in facts(loop).guards
+    loop.watched(Position(1, 31), [Change(key, encode(GroupStatus(group="g", incarnation="2.z", number=1)), 31)])
+    assert Unchanged(key, 31) in statuses(loop).guards
 
 
 def test_final_resource_state_is_written_at_once_and_a_passing_one_later() -> None:
@@ -105,21 +105,21 @@ def test_final_resource_state_is_written_at_once_and_a_passing_one_later() -> No
     loop.take()
     loop.host_state("g", "r", "starting", "")
     loop.step(1.01)
-    assert not facts_in(loop.take())
+    assert not statuses_in(loop.take())
     loop.host_state("g", "r", "online", "")
     loop.step(1.02)
-    assert facts_in(loop.take())
+    assert statuses_in(loop.take())
 
 
 def test_state_of_a_new_owner_contains_measured_times_and_needs_no_further_write() -> None:
     loop = owner_of_a_group()
-    previous = GroupFact(
+    previous = GroupStatus(
         group="g",
         incarnation="1.a",
         number=3,
-        resources={"r": ResourceFact(state="offline", start_ms=900, stop_ms=300)},
+        resources={"r": ResourceStatus(state="offline", start_ms=900, stop_ms=300)},
     )
-    loop.watched(Position(1, 31), [Change(keys.fact_group(1, "g"), encode(previous), 31)])
+    loop.watched(Position(1, 31), [Change(keys.status_group(1, "g"), encode(previous), 31)])
     loop.step(1.0)
     loop.take()
     loop.host_state("g", "r", "online", "")
@@ -127,12 +127,12 @@ def test_state_of_a_new_owner_contains_measured_times_and_needs_no_further_write
     (sent,) = [output for output in loop.take() if isinstance(output, StoreRequest)]
     (write,) = sent.request.writes if isinstance(sent.request, CommitRequest) else ()
     assert isinstance(write, Put)
-    written = decode(write.value, GroupFact, write.key)
+    written = decode(write.value, GroupStatus, write.key)
     assert (written.resources["r"].start_ms, written.resources["r"].stop_ms) == (50, 300)
     loop.watched(Position(1, 32), [Change(write.key, write.value, 32)])
     loop.outcome(sent.id, Answered(1.05, Committed(Position(1, 32), succeeded=True)), 1.1)
     loop.step(2.0)
-    assert not facts_in(loop.take())
+    assert not statuses_in(loop.take())
 
 
 def test_group_state_names_the_revision_of_the_intent_that_the_owner_followed() -> None:
@@ -143,7 +143,7 @@ def test_group_state_names_the_revision_of_the_intent_that_the_owner_followed() 
     asked = [output.request for output in loop.take() if isinstance(output, StoreRequest)]
     (write,) = [write for request in asked if isinstance(request, CommitRequest) for write in request.writes]
     assert isinstance(write, Put)
-    assert decode(write.value, GroupFact, write.key).intent == 31
+    assert decode(write.value, GroupStatus, write.key).intent == 31
 
 
 @pytest.mark.conformance("ST-05")
@@ -294,8 +294,8 @@ def test_unit_that_is_added_to_a_running_group_starts_only_after_it_has_stopped_
         return [command.spec.id for command in commands if isinstance(command, BringOnline)]
 
     def report(node: int, state: UnitState, revision: int) -> None:
-        fact = UnitsFact(node=node, incarnation=f"{node}.a", units={"nginx.service": state})
-        loop.watched(Position(1, revision), [Change(keys.fact(node, "units"), encode(fact), revision)])
+        status = UnitsStatus(node=node, incarnation=f"{node}.a", units={"nginx.service": state})
+        loop.watched(Position(1, revision), [Change(keys.status(node, "units"), encode(status), revision)])
 
     loop = owner_of_a_group()
     assert started() == ["r"]

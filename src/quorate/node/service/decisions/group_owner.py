@@ -32,7 +32,7 @@ from quorate.model.resources.workload import (
     NO_FLAGS,
     STOPPED_STATES,
     Assignment,
-    GroupFact,
+    GroupStatus,
     ResourceFlags,
     ResourceSpec,
     ResourceState,
@@ -51,13 +51,13 @@ from quorate.node.service.decisions.outputs import (
 )
 from quorate.node.service.decisions.replicas import Replicas
 
-FACTS_PER_COMMIT = 100
+STATUSES_PER_COMMIT = 100
 """The maximum number of status records in one transaction. etcd allows 2,048 operations and 1.5 MiB."""
-TRANSIENT_FACT_DELAY_S = 0.2
+TRANSIENT_STATUS_DELAY_S = 0.2
 """How long a group's transient state must last before it is written to the store.
 
 Every write wakes all nodes. Without this debounce, a moving group would cause many writes."""
-FACTS_PAUSE_S = 0.2
+STATUS_INTERVAL_S = 0.2
 """The minimum interval between status transactions, unless another node waits for a status.
 
 If hundreds of groups start, one transaction each would take more CPU time than their programs."""
@@ -87,12 +87,12 @@ class GroupOwner:
         """For each dedicated host (one that runs a single resource): True if it has reported its resources."""
         self.replicas = Replicas(node, view)
         self._view = view
-        self._facts: dict[str, GroupFact] = {}
+        self._pending_status: dict[str, GroupStatus] = {}
         self._transient_until: dict[str, float] = {}
-        self._facts_sent: frozenset[str] = frozenset()
-        self._facts_revision = 0
+        self._status_sent: frozenset[str] = frozenset()
+        self._status_revision = 0
         """The revision that the cache must reach before it shows which status records are still unwritten."""
-        self._facts_pause_until = 0.0
+        self._status_pause_until = 0.0
         self._online: set[str] = set()
         self._prepared: dict[str, tuple[int, int]] = {}
 
@@ -154,7 +154,7 @@ class GroupOwner:
             spec for r, spec in members.items() if r not in run.resources or run.resources[r].state in STOPPED_STATES
         )
         may_start = may_start and unmanaged_obstacle(self._view, self.node, idle) is None
-        commands, fact, due = run.step(
+        commands, status, due = run.step(
             now,
             assignment,
             members,
@@ -186,19 +186,19 @@ class GroupOwner:
         else:
             self.stuck_groups.pop(group, None)
         intent = self._view.intents.get(group)
-        fact = replace(fact, intent=intent.revision if intent is not None else 0)
+        status = replace(status, intent=intent.revision if intent is not None else 0)
         written = self._view.facts.get((self.node, group))
-        self._facts.pop(group, None)
-        if written is None or written.record != fact:
+        self._pending_status.pop(group, None)
+        if written is None or written.record != status:
             # Only the coordinator must react to a move request, so this node need not report immediately that it has
             # seen it too.
             only_intent_differs = (
-                intent is not None and intent.record.move is not None and _same_but_intent(written, fact)
+                intent is not None and intent.record.move is not None and _same_but_intent(written, status)
             )
             transient = (
-                (run.has_pending_changes() or only_intent_differs) and not fact.stopped and fact.gives_up is None
+                (run.has_pending_changes() or only_intent_differs) and not status.stopped and status.gives_up is None
             )
-            self._report(group, fact, now, transient=transient)
+            self._report(group, status, now, transient=transient)
         else:
             self._transient_until.pop(group, None)
         needed = [NeedHost(host) for host in sorted(set(missing.values()))]
@@ -271,18 +271,18 @@ class GroupOwner:
         needed = host_of(spec) != SHARED or own in self.own_hosts
         return own if needed and not self.own_hosts.get(own, False) else ""
 
-    def _report(self, group: str, fact: GroupFact, now: float, *, transient: bool) -> None:
+    def _report(self, group: str, status: GroupStatus, now: float, *, transient: bool) -> None:
         """Queue a group's status for the next transaction. If its state is transient, recheck it later instead."""
         if not transient:
             self._transient_until.pop(group, None)
-            self._facts[group] = fact
+            self._pending_status[group] = status
             return
-        until = self._transient_until.setdefault(group, now + TRANSIENT_FACT_DELAY_S)
+        until = self._transient_until.setdefault(group, now + TRANSIENT_STATUS_DELAY_S)
         if now < until:
             self.due[group] = min(self.due.get(group, until), until)
         else:
             del self._transient_until[group]
-            self._facts[group] = fact
+            self._pending_status[group] = status
 
     def _end_foreign_group(self, group: str, *, end: bool) -> list[Output]:
         """Terminate what still runs here of a group that was deleted or belongs to another node."""
@@ -299,7 +299,7 @@ class GroupOwner:
             self._begun.pop(group, None)
             self.delayed_groups.discard(group)
             self._online.discard(group)
-            self._facts.pop(group, None)
+            self._pending_status.pop(group, None)
 
     def _settled(self, group: str, run: GroupRun) -> list[Output]:
         members, intent = self._view.resources_of.get(group, {}), self._view.intent(group)
@@ -345,11 +345,11 @@ class GroupOwner:
     # ---------------------------------------------------------------- status
 
     @property
-    def has_facts(self) -> bool:
+    def has_pending_status(self) -> bool:
         """True if changed status records are waiting to be written."""
-        return bool(self._facts)
+        return bool(self._pending_status)
 
-    def report_facts(self, now: float) -> CommitRequest | None:
+    def report_status(self, now: float) -> CommitRequest | None:
         """Return the transaction that writes the changed status records, or None if none is due.
 
         It is guarded by this incarnation's membership record (rule 14), and by each status that it replaces. etcd can
@@ -357,23 +357,23 @@ class GroupOwner:
         """
         view = self._view
         me = view.authority.members.get(self.node)
-        if not self._facts or me is None or view.position.revision < self._facts_revision:
+        if not self._pending_status or me is None or view.position.revision < self._status_revision:
             return None
-        urgent = any(fact.stopped or fact.gives_up is not None for fact in self._facts.values())
-        if now < self._facts_pause_until and not urgent:
-            for group in self._facts:
-                self.due[group] = min(self.due.get(group, self._facts_pause_until), self._facts_pause_until)
+        urgent = any(status.stopped or status.gives_up is not None for status in self._pending_status.values())
+        if now < self._status_pause_until and not urgent:
+            for group in self._pending_status:
+                self.due[group] = min(self.due.get(group, self._status_pause_until), self._status_pause_until)
             return None
-        self._facts_pause_until = now + FACTS_PAUSE_S
-        batch = dict(list(self._facts.items())[:FACTS_PER_COMMIT])
-        self._facts_sent = frozenset(batch)
+        self._status_pause_until = now + STATUS_INTERVAL_S
+        batch = dict(list(self._pending_status.items())[:STATUSES_PER_COMMIT])
+        self._status_sent = frozenset(batch)
         guards: list[Guard] = [Unchanged(keys.member(self.node), me.revision)]
         for group in batch:
-            del self._facts[group]
-            key = keys.fact_group(self.node, group)
+            del self._pending_status[group]
+            key = keys.status_group(self.node, group)
             written = view.facts.get((self.node, group))
             guards.append(guard(key, written))
-        writes = tuple(Put(keys.fact_group(self.node, group), encode(fact)) for group, fact in batch.items())
+        writes = tuple(Put(keys.status_group(self.node, group), encode(reported)) for group, reported in batch.items())
         return CommitRequest(purposes.ReportGroups(), tuple(guards), writes)
 
     def facts_answered(self, outcome: Outcome) -> None:
@@ -382,10 +382,10 @@ class GroupOwner:
         Its groups are rechecked, which finds what is still unwritten.
         """
         if isinstance(outcome, Answered):
-            self._facts_revision = outcome.result.position.revision
-        self._view.touched |= self._facts_sent
-        self._facts_sent = frozenset()
+            self._status_revision = outcome.result.position.revision
+        self._view.touched |= self._status_sent
+        self._status_sent = frozenset()
 
 
-def _same_but_intent(written: Known[GroupFact] | None, fact: GroupFact) -> bool:
-    return written is not None and replace(written.record, intent=fact.intent) == fact
+def _same_but_intent(written: Known[GroupStatus] | None, status: GroupStatus) -> bool:
+    return written is not None and replace(written.record, intent=status.intent) == status

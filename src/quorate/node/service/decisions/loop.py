@@ -36,7 +36,7 @@ from quorate.model.records import Change, KeyValue, Position, Put, Snapshot, Unc
 from quorate.model.resources.workload import NO_FLAGS, STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
 from quorate.node.service.decisions.coordinator import Coordinator
 from quorate.node.service.decisions.group_owner import GroupOwner
-from quorate.node.service.decisions.node_facts import lapses_fact, paths_fact, software_fact, watchdog_fact
+from quorate.node.service.decisions.node_facts import report_lapses, report_paths, report_software, report_watchdog
 from quorate.node.service.decisions.outputs import Output, ReplicaOrder, StoreRequest
 
 QUIET_STEP_S: Final = 1.0
@@ -291,7 +291,7 @@ class ServiceDecisions:
             return
         busy = frozenset(request.purpose for request in self._requests.values())
         self.membership.compatible = functional_level(self.view) <= self.membership.software.release
-        self._write_own_facts(report, busy, now)
+        self._write_own_status(report, busy, now)
         self.view.authority.barred = barred(self.view, self._wall_s())
         self.view.authority.expulsions_left = left(self.view, self._wall_s())
         self.view.authority.stopping = frozenset(n for n, one in self.view.node_intents.items() if one.record.stopping)
@@ -361,7 +361,13 @@ class ServiceDecisions:
             self.is_up
             and self.hosts_ready
             and (self._paths_reported or now < self._paths_due_at)
-            and not (self._outputs or self._requests or self._group_owner.has_facts or view.touched or view.touched_all)
+            and not (
+                self._outputs
+                or self._requests
+                or self._group_owner.has_pending_status
+                or view.touched
+                or view.touched_all
+            )
             and not (report.silent or report.is_ending or self.membership.leaving or self.membership.gives_up)
             and not self._group_owner.all_offline_requested
             and not any(one.suspended and not one.silent for one in report.heard)
@@ -403,7 +409,7 @@ class ServiceDecisions:
         if writes and purposes.RecordResets() not in busy:
             self._ask(CommitRequest(purposes.RecordResets(), guards, writes))
 
-    def _write_own_facts(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> None:
+    def _write_own_status(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> None:
         """Write this node's status: software, watchdog, lapses and paths (rule 14: only while it is up)."""
         if not self.is_up:
             return
@@ -414,16 +420,16 @@ class ServiceDecisions:
         paths = None
         if not self._paths_reported:  # paths are reported only after a new measurement, once a second
             not_hearing_us = frozenset(h.peer.node for h in report.heard if not h.silent and self.node not in h.heard)
-            paths = paths_fact(self.view, self.node, self.paths, not_hearing_us, self._claimed_twice)
+            paths = report_paths(self.view, self.node, self.paths, not_hearing_us, self._claimed_twice)
             self._paths_reported = paths is None
             if paths is None:
                 self._paths_due_at = 0.0
             elif not self._has_turn_for_paths(report, busy, now):
                 paths = None
         for request in (
-            software_fact(self.view, self.node, self.membership.software),
-            watchdog_fact(self.view, self.node, incarnation, armed_s),
-            lapses_fact(self.view, self.node, self._own_lapses.fact(now, self._wall_s())),
+            report_software(self.view, self.node, self.membership.software),
+            report_watchdog(self.view, self.node, incarnation, armed_s),
+            report_lapses(self.view, self.node, self._own_lapses.status(now, self._wall_s())),
             paths,
         ):
             if request is not None and request.purpose not in busy:
@@ -462,7 +468,7 @@ class ServiceDecisions:
             self._outputs.append(Note(10, "gives up its incarnation", self.node, f"{stuck} does not stop"))
             self._repeat_step = True
         if up and purposes.ReportGroups() not in busy:
-            request = self._group_owner.report_facts(now)
+            request = self._group_owner.report_status(now)
             if request is not None:
                 self._ask(request)
 

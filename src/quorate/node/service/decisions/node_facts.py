@@ -15,30 +15,30 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.network.paths import PathState
 from quorate.model import keys
 from quorate.model.base import Value, encode
-from quorate.model.lapses import LapsesFact
-from quorate.model.membership import WatchdogFact
+from quorate.model.lapses import LapsesStatus
+from quorate.model.membership import WatchdogStatus
 from quorate.model.records import Guard, Put, Unchanged, guard
-from quorate.model.topology import PathsFact
+from quorate.model.topology import PathsStatus
 from quorate.model.versions import Software
 
 
-def software_fact(view: ClusterView, node: int, ours: Software) -> CommitRequest | None:
+def report_software(view: ClusterView, node: int, ours: Software) -> CommitRequest | None:
     """Return the write of this node's software status, once the store is initialized."""
-    return _fact(view, node, "software", view.software.get(node), ours) if view.cluster is not None else None
+    return _status_request(view, node, "software", view.software.get(node), ours) if view.cluster is not None else None
 
 
-def watchdog_fact(view: ClusterView, node: int, incarnation: str, armed_s: float) -> CommitRequest | None:
+def report_watchdog(view: ClusterView, node: int, incarnation: str, armed_s: float) -> CommitRequest | None:
     """Return the write that says that this incarnation has a watchdog, once it is armed."""
-    ours = WatchdogFact(incarnation=incarnation, timeout_s=armed_s)
-    return _fact(view, node, "watchdog", view.watchdogs.get(node), ours) if armed_s else None
+    ours = WatchdogStatus(incarnation=incarnation, timeout_s=armed_s)
+    return _status_request(view, node, "watchdog", view.watchdogs.get(node), ours) if armed_s else None
 
 
-def lapses_fact(view: ClusterView, node: int, ours: LapsesFact | None) -> CommitRequest | None:
+def report_lapses(view: ClusterView, node: int, ours: LapsesStatus | None) -> CommitRequest | None:
     """Return the write that reports a suspension or a stall of this node."""
-    return _fact(view, node, "lapses", view.lapses.get(node), ours) if ours is not None else None
+    return _status_request(view, node, "lapses", view.lapses.get(node), ours) if ours is not None else None
 
 
-def paths_fact(
+def report_paths(
     view: ClusterView,
     node: int,
     paths: Sequence[PathState],
@@ -64,7 +64,7 @@ def paths_fact(
 
     heard = dict.fromkeys(sorted({networks[path.network] for path in here}), ()) | rows(lambda path: path.heard)
     others = (known.record for other, known in sorted(view.authority.members.items()) if other != node)
-    ours = PathsFact(
+    ours = PathsStatus(
         node=node,
         incarnation=member.record.incarnation,
         heard=heard,
@@ -73,18 +73,18 @@ def paths_fact(
         loses_large_packets=rows(lambda path: path.loses_large_packets),
         duplicate_nodes=duplicate_nodes,
     )
-    return _fact(view, node, "paths", view.paths.get(node), ours)
+    return _status_request(view, node, "paths", view.paths.get(node), ours)
 
 
-def _fact(
+def _status_request(
     view: ClusterView,
     node: int,
-    kind: keys.FactKind,
-    known: Known[Software] | Known[WatchdogFact] | Known[PathsFact] | Known[LapsesFact] | None,
+    kind: keys.StatusKind,
+    known: Known[Software] | Known[WatchdogStatus] | Known[PathsStatus] | Known[LapsesStatus] | None,
     ours: Value,
 ) -> CommitRequest | None:
     """Return the request that writes a status, or None if the store already has it."""
-    member, key = view.authority.members.get(node), keys.fact(node, kind)
+    member, key = view.authority.members.get(node), keys.status(node, kind)
     if member is None or (known is not None and known.record == ours):
         return None
     before: Guard = guard(key, known)

@@ -34,7 +34,7 @@ from quorate.core.replication.replica import (
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.records import Committed, Put, Unchanged, guard
-from quorate.model.resources.replication import DurabilityRecord, Position, ReplicaFact, ReplicationRecord, Setting
+from quorate.model.resources.replication import DurabilityRecord, Position, ReplicaStatus, ReplicationRecord, Setting
 from quorate.model.resources.workload import Assignment, ResourceSpec, should_be_online
 from quorate.node.service.decisions.outputs import ReplicaOrder
 
@@ -110,12 +110,12 @@ class Replicas:
         known, state = self._view.replication.get(spec.id), self._states.get(spec.id)
         if known is None or state is None:
             return None
-        record, fact = known.record, self._fact(spec, state, incarnation)
-        if not may_lead(self._node, record, fact):
+        record, status = known.record, self._build_status(spec, state, incarnation)
+        if not may_lead(self._node, record, status):
             return None
         if self._record_for_start(spec, record, state) != record:  # that record is written first
             return None
-        return Promotion(generation=record.generation, setting=record.durability[-1].setting, reached=fact.highest)
+        return Promotion(generation=record.generation, setting=record.durability[-1].setting, reached=status.highest)
 
     def step(
         self, group: str, now: float, incarnation: str, busy: frozenset[purposes.Purpose]
@@ -189,8 +189,8 @@ class Replicas:
             missing = set(state.in_force.setting.members) - followers.keys()
             if now < self._patient_until and not missing.isdisjoint(self._view.authority.up()):
                 return
-            facts, policy = replica_statuses(self._view, spec.id), policy_of(self._view, spec)
-            needing_copy = {node for node, fact in facts.items() if fact.needs_copy(known.record.data)}
+            statuses, policy = replica_statuses(self._view, spec.id), policy_of(self._view, spec)
+            needing_copy = {node for node, status in statuses.items() if status.needs_copy(known.record.data)}
             match next_step(known.record, self._node, state.in_force, followers, ordered, policy, needing_copy):
                 case WriteRecord(record=record):
                     yield record
@@ -213,9 +213,12 @@ class Replicas:
         incarnation: str,
     ) -> Iterator[ReplicationRecord | Adopt]:
         self._given_up.discard(spec.id)
-        fact, known = self._fact(spec, state, incarnation), self._view.replicas.get(spec.id, {}).get(self._node)
+        status, known = (
+            self._build_status(spec, state, incarnation),
+            self._view.replicas.get(spec.id, {}).get(self._node),
+        )
         reported = known.record if known is not None else None
-        wanted = adoption_step(record, assignment.number, fact, reported, state.used_generation)
+        wanted = adoption_step(record, assignment.number, status, reported, state.used_generation)
         if wanted is not None:
             yield wanted
 
@@ -234,8 +237,8 @@ class Replicas:
             return
         if self._steps.get(spec.id) == rebuild and not state.fits:
             return  # the host is about to resync, or is already doing so
-        fact = self._fact(spec, state, incarnation)
-        match replica_step(self._node, assignment, record, fact, fits=state.fits):
+        status = self._build_status(spec, state, incarnation)
+        match replica_step(self._node, assignment, record, status, fits=state.fits):
             case NoteComplete(record=changed) | NoteIncomplete(record=changed):
                 yield changed
             case None:
@@ -277,8 +280,8 @@ class Replicas:
         A replica that is no longer needed is used until the others are in sync.
         """
         # A resync can finish before its node has recorded that. If the primary were lost then, it could not take over.
-        facts = replica_statuses(self._view, spec.id)
-        unfinished = {*record.incomplete, *(node for node, fact in facts.items() if not fact.complete)}
+        statuses = replica_statuses(self._view, spec.id)
+        unfinished = {*record.incomplete, *(node for node, status in statuses.items() if not status.complete)}
         complete = {node: position for node, position in state.followers.items() if node not in unfinished}
         needed = replica_nodes(self._view, spec)
         if not needed - complete.keys() - {self._node}:
@@ -312,7 +315,7 @@ class Replicas:
         written = decode(value, ReplicationRecord, resource)
         (self._given_up.add if self._node in written.incomplete else self._given_up.discard)(resource)
 
-    def _fact(self, spec: ResourceSpec, state: ReplicaState, incarnation: str) -> ReplicaFact:
+    def _build_status(self, spec: ResourceSpec, state: ReplicaState, incarnation: str) -> ReplicaStatus:
         known = self._view.replicas.get(spec.id, {}).get(self._node)
         record = self._view.replication.get(spec.id)
         # A replica that does not know its data's identity yet can follow the primary, which rejects different data.
@@ -320,7 +323,7 @@ class Replicas:
         data = state.data or (assumed if adoption_of(assumed) == state.adoption else "")
         written = known.record.highest if known is not None and known.record.data == data else ()
         highest = max(state.position, written, self._highest.get((spec.id, data), ()))
-        return ReplicaFact(
+        return ReplicaStatus(
             incarnation=incarnation,
             number=state.number,
             data=data,
@@ -341,19 +344,22 @@ class Replicas:
         self, spec: ResourceSpec, state: ReplicaState, incarnation: str, now: float, *, asked: bool
     ) -> CommitRequest | None:
         """Return the transaction that reports the replica; None if there is nothing new, or if it is too early."""
-        fact, known = self._fact(spec, state, incarnation), self._view.replicas.get(spec.id, {}).get(self._node)
+        status, known = (
+            self._build_status(spec, state, incarnation),
+            self._view.replicas.get(spec.id, {}).get(self._node),
+        )
         member = self._view.authority.members.get(self._node)
-        if member is None or (known is not None and known.record == fact):
+        if member is None or (known is not None and known.record == status):
             return None
         early = now - self._reported_at.get(spec.id, 0.0) < REPORT_INTERVAL_S
-        if known is not None and early and not asked and known.record.counts == fact.counts:
-            details = replace(known.record.details, lags=fact.details.lags, progress=fact.details.progress)
-            previous = replace(known.record, position=fact.position, highest=fact.highest, details=details)
-            if previous.problem and fact.problem:  # the text can differ at each attempt
-                previous = replace(previous, problem=fact.problem)
-            if previous == fact:
+        if known is not None and early and not asked and known.record.counts == status.counts:
+            details = replace(known.record.details, lags=status.details.lags, progress=status.details.progress)
+            previous = replace(known.record, position=status.position, highest=status.highest, details=details)
+            if previous.problem and status.problem:  # the text can differ at each attempt
+                previous = replace(previous, problem=status.problem)
+            if previous == status:
                 return None
         self._reported_at[spec.id] = now
-        key = keys.fact_replica(self._node, spec.id)
+        key = keys.status_replica(self._node, spec.id)
         guards = (Unchanged(keys.member(self._node), member.revision), guard(key, known))
-        return CommitRequest(purposes.ReportReplica(spec.id), guards, (Put(key, encode(fact)),))
+        return CommitRequest(purposes.ReportReplica(spec.id), guards, (Put(key, encode(status)),))
