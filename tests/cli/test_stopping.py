@@ -8,7 +8,7 @@ import pytest
 from in_memory.command_line import CommandLine
 
 from quorate.cli.stop_result import has_stopped
-from quorate.client import CallFailed, NoConnection, NotNow
+from quorate.client import CallFailed, NoConnection, Unavailable
 from quorate.model import keys
 from quorate.model.membership import MemberRecord
 
@@ -27,7 +27,7 @@ def test_refused_connection_shows_that_a_remote_node_has_stopped() -> None:
 def test_timeout_or_other_error_does_not_show_that_a_remote_node_has_stopped() -> None:
     assert not has_stopped(after(TimeoutError()), here=False)
     assert not has_stopped(after(OSError("no route to host")), here=False)
-    assert not has_stopped(after(ValueError(), NotNow), here=False)
+    assert not has_stopped(after(ValueError(), Unavailable), here=False)
 
 
 def test_cluster_stop_names_nodes_that_are_still_up_when_the_answering_node_ends(line: CommandLine) -> None:

@@ -20,7 +20,7 @@ import pytest
 from quorate.adapters import pki
 from quorate.adapters.profiles import Profile, contexts_directory, load_profiles, save_profile
 from quorate.api.stream import format_event
-from quorate.client import NoConnection, NotNow, OutcomeUnknown, open_cluster
+from quorate.client import NoConnection, OutcomeUnknown, Unavailable, open_cluster
 from quorate.client.endpoints import find_endpoints, no_connection
 from quorate.client.first_request import FIRST_ANSWER_BYTES, post_once
 from quorate.client.known_servers import KnownServers
@@ -149,7 +149,7 @@ def problem_document(status: int, code: str) -> bytes:
     [
         (b"", OutcomeUnknown),
         (b"HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n{", OutcomeUnknown),
-        (problem_document(503, "store_unavailable"), NotNow),
+        (problem_document(503, "store_unavailable"), Unavailable),
         (problem_document(504, "outcome_unknown"), OutcomeUnknown),
         (problem_document(409, "name_in_use"), Refused),
         (b"HTTP/1.1 500 X\r\nContent-Length: 4\r\n\r\noops", OutcomeUnknown),
@@ -169,7 +169,7 @@ def test_event_is_read_completely_if_its_text_has_line_separators(answering: Cal
 
 
 def test_event_that_cannot_be_decoded_is_reported_as_an_unexpected_answer(answering: Callable[[bytes], str]) -> None:
-    with open_cluster(answering(b"HTTP/1.1 200 OK\r\n\r\ndata: no event\n")) as cluster, pytest.raises(NotNow):
+    with open_cluster(answering(b"HTTP/1.1 200 OK\r\n\r\ndata: no event\n")) as cluster, pytest.raises(Unavailable):
         list(cluster.watch())
 
 
@@ -195,7 +195,10 @@ def test_connection_that_the_server_resets_before_tls_begins_is_closed() -> None
 
 @pytest.mark.parametrize(
     ("body", "encoding", "problem"),
-    [(b"x" * (FIRST_ANSWER_BYTES + 1), "identity", OutcomeUnknown), (gzip.compress(bytes(1 << 26), 1), "gzip", NotNow)],
+    [
+        (b"x" * (FIRST_ANSWER_BYTES + 1), "identity", OutcomeUnknown),
+        (gzip.compress(bytes(1 << 26), 1), "gzip", Unavailable),
+    ],
 )
 def test_answer_of_an_unknown_server_cannot_fill_the_memory(
     body: bytes, encoding: str, problem: type[Exception]

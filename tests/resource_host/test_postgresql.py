@@ -36,7 +36,7 @@ from real_nodes.postgresql_replicas import (
 )
 from servers.postgresql_programs import PROGRAMS, VERSION
 
-from quorate.cli.property_values import given_properties
+from quorate.cli.property_values import parse_properties
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
 from quorate.resources.postgresql.manifest import MANIFEST
@@ -94,7 +94,7 @@ async def test_takeover_never_creates_or_empties_a_database(tmp_path: Path) -> N
 
 
 def test_entry_of_a_list_can_contain_a_comma() -> None:
-    given = given_properties("--set", [r"settings=work_mem=8MB,search_path=a\,public"], MANIFEST.find)
+    given = parse_properties("--set", [r"settings=work_mem=8MB,search_path=a\,public"], MANIFEST.find)
     assert given == {"settings": ["work_mem=8MB", "search_path=a,public"]}
 
 

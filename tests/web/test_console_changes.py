@@ -159,9 +159,9 @@ async def test_several_settings_of_a_group_are_changed_together_and_each_fault_i
 async def test_assistant_makes_a_service_and_keeps_all_answers(browser: Browser) -> None:
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")
-    own_text = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)
-    assert own_text is not None
-    answers = {"own_text": own_text[1], "template": "program", "name": "shop", "address": "192.0.2.96/24"}
+    csrf_token = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)
+    assert csrf_token is not None
+    answers = {"own_text": csrf_token[1], "template": "program", "name": "shop", "address": "192.0.2.96/24"}
     asked = await browser.http.post("/make/service", data={**answers, "step": "3"}, headers=OWN)
     assert "This field is empty" in asked.text.partition('data-live="says-user"')[2].partition("</div>")[0], (
         "the settings must be right before the next step"
@@ -218,9 +218,15 @@ async def test_assistant_says_which_nodes_lack_something_and_excludes_them(brows
     )
 
     async def send(**answers: str) -> str:
-        own_text = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)
-        assert own_text is not None
-        given = {"own_text": own_text[1], "template": "program", "command_line": "/opt/shop", "user": "root", **answers}
+        csrf_token = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)
+        assert csrf_token is not None
+        given = {
+            "own_text": csrf_token[1],
+            "template": "program",
+            "command_line": "/opt/shop",
+            "user": "root",
+            **answers,
+        }
         return (await browser.http.post("/make/service", data=given, headers=OWN)).text
 
     lacking = "/opt/shop is installed on 1 of the 2 nodes that have responded, not on node2."
@@ -251,9 +257,9 @@ async def test_assistant_does_not_create_a_virtual_machine_that_runs_already(bro
     for node in (2, 3):
         await world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
     world.checks["virtual_machine"] = (NodeCheck(code="not_running", words="it is off", passed=False),)
-    own_text = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)
-    assert own_text is not None
-    given = {"own_text": own_text[1], "template": "vm", "name": "mail", "definition": "/etc/mail.xml", "step": "4"}
+    csrf_token = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)
+    assert csrf_token is not None
+    given = {"own_text": csrf_token[1], "template": "vm", "name": "mail", "definition": "/etc/mail.xml", "step": "4"}
     for more in ({}, {"do": "it", "start": "yes"}):
         page = await browser.http.post("/make/service", data=given | more, headers=OWN)
         assert "already runs on node1" in page.text
@@ -284,9 +290,9 @@ async def test_quorum_model_is_chosen_with_its_place(browser: Browser) -> None:
 async def test_token_for_a_new_node_is_shown_once(browser: Browser) -> None:
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")
-    own_text = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/node")).text)
-    assert own_text is not None
-    made = await browser.http.post("/make/node", data={"own_text": own_text[1]}, headers=OWN)
+    csrf_token = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/node")).text)
+    assert csrf_token is not None
+    made = await browser.http.post("/make/node", data={"own_text": csrf_token[1]}, headers=OWN)
     assert "sudo quorate node join -" in made.text
     assert "Token: </span>" in made.text
     assert "Token: </span>" not in (await browser.http.get("/make/node")).text
@@ -488,9 +494,9 @@ async def test_typed_text_survives_a_sign_in_in_another_window(browser: Browser)
 async def test_assistant_keeps_people_at_the_settings_until_all_are_right(browser: Browser) -> None:
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")
-    own_text = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)
-    assert own_text is not None
-    answers = {"own_text": own_text[1], "step": "3"}
+    csrf_token = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)
+    assert csrf_token is not None
+    answers = {"own_text": csrf_token[1], "step": "3"}
     program = {"template": "program", "name": "a/b", "address": "nowhere", "command_line": "/bin/sleep 9"}
     asked = (await browser.http.post("/make/service", data={**answers, **program}, headers=OWN)).text
     assert "  a/b:" in asked, "the same service as a file"
@@ -597,9 +603,15 @@ async def test_dialog_of_a_resource_sets_and_removes_node_values(browser: Browse
 async def test_assistant_makes_a_service_on_a_replicated_disk_of_two_nodes(browser: Browser) -> None:
     await browser.person("ann", "administrator")
     await browser.sign_in("ann")
-    own_text = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)
-    assert own_text is not None
-    answers = {"own_text": own_text[1], "template": "share", "name": "files", "replicated": "yes", "file_system": "xfs"}
+    csrf_token = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/make/service")).text)
+    assert csrf_token is not None
+    answers = {
+        "own_text": csrf_token[1],
+        "template": "share",
+        "name": "files",
+        "replicated": "yes",
+        "file_system": "xfs",
+    }
     answers |= {"device": "/dev/vg0/a", "mount_point": "/srv/a", "folder": "/srv/a/b", "clients": "192.0.2.0/24"}
     routing = {"address": "192.0.2.9/24", "probe_port": "61000", "provider": "aws-private"}
 

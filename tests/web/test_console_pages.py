@@ -201,9 +201,9 @@ async def test_note_about_an_incident_is_added_on_its_page_and_a_refused_one_is_
     await browser.world.put((f"{keys.INCIDENT}7", incident))
     await browser.person("ann", "operator")
     await browser.sign_in("ann")
-    own_text = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/incidents/7")).text)
-    assert own_text is not None
-    given = {"own_text": own_text[1], "text": "<b>fuse</b>\r\nreplaced", "do": "it"}
+    csrf_token = re.search(r'name="own_text" value="(\w+)"', (await browser.http.get("/incidents/7")).text)
+    assert csrf_token is not None
+    given = {"own_text": csrf_token[1], "text": "<b>fuse</b>\r\nreplaced", "do": "it"}
     path = "/incidents/7/notes"
     assert (await browser.http.post(path, data=given | {"own_text": "x"}, headers=OWN)).status_code == 403
     long = await browser.http.post(path, data=given | {"text": "x" * 2001}, headers=OWN)
@@ -231,9 +231,9 @@ async def test_viewer_reads_notes_and_cannot_write_them(browser: Browser) -> Non
     page = (await browser.http.get("/incidents/7")).text
     assert "you need the role operator" in page
     assert "<textarea" not in page
-    own_text = re.search(r'name="own_text" value="(\w+)"', page)
-    assert own_text is not None
-    given = {"own_text": own_text[1], "text": "fuse", "do": "it"}
+    csrf_token = re.search(r'name="own_text" value="(\w+)"', page)
+    assert csrf_token is not None
+    given = {"own_text": csrf_token[1], "text": "fuse", "do": "it"}
     assert "operator" in (await browser.http.post("/incidents/7/notes", data=given, headers=OWN)).text
     assert not browser.world.view.incidents["7"].record.notes
     report = await browser.http.get("/incidents/7/report")
@@ -287,9 +287,9 @@ async def test_signing_out_ends_the_session(browser: Browser) -> None:
     await browser.person("ann", "viewer")
     await browser.sign_in("ann")
     text = (await browser.http.get("/")).text
-    own_text = re.search(r'name="own_text" value="(\w+)"', text)
-    assert own_text is not None
-    assert (await browser.http.post("/sign-out", data={"own_text": own_text[1]}, headers=OWN)).status_code == 303
+    csrf_token = re.search(r'name="own_text" value="(\w+)"', text)
+    assert csrf_token is not None
+    assert (await browser.http.post("/sign-out", data={"own_text": csrf_token[1]}, headers=OWN)).status_code == 303
     assert (await browser.http.get("/")).headers["location"] == "/sign-in"
     assert not browser.world.view.sessions
 

@@ -323,9 +323,7 @@ _SINGLE_ROUTES: Final = (
     _administrator_route("POST", "/v1/groups/{name}/rename", change_by(group.rename_group)),
     _administrator_route("POST", "/v1/groups/{name}/destroy", group_handlers.destroy_group, "ignore_locked"),
     _read_route("/v1/groups/{name}/explanation", answer_of(explain.explain_group_view)),
-    _operator_route(
-        "/v1/groups/{name}/start", group_handlers.group_online, "ignore_locked", "now", "to", "accept_loss"
-    ),
+    _operator_route("/v1/groups/{name}/start", group_handlers.start_group, "ignore_locked", "now", "to", "accept_loss"),
     _operator_route(
         "/v1/groups/{name}/stop",
         change_by(group.group_offline, lambda _, done: wait.group_offline(done.id)),

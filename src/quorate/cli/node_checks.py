@@ -30,14 +30,14 @@ def node_warnings(session: Session, question: CanRunRequest, *, needs_address: b
     Errors have no effect here: if the request is wrong, the cluster refuses the change, and says why. With
     `needs_address`, raise Refused if all nodes say that they cannot have the address of the resource.
     """
-    from quorate.client.errors import NotNow, OutcomeUnknown
+    from quorate.client.errors import OutcomeUnknown, Unavailable
     from quorate.model.problems import Refused, error, warning
     from quorate.model.resources.node_check import PATH_SAFE
     from quorate.schema.can_run import CanRunAnswer
 
     try:
         answer = session.cluster.ask(CanRunAnswer, "POST", "can-run", body=question, answer_limit_s=NODES_TIMEOUT_S)
-    except (Refused, NotNow, OutcomeUnknown):
+    except (Refused, Unavailable, OutcomeUnknown):
         return ()
     for one in answer.checks if needs_address and not answer.silent else ():
         if one.code == "interface_exists" and not one.passed_on:

@@ -21,7 +21,7 @@ Find = Callable[[str], PropertyDefinition | None]
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
 
 
-def given_properties(option: str, given: Iterable[str], find: Find) -> dict[str, PropertyValue]:
+def parse_properties(option: str, given: Iterable[str], find: Find) -> dict[str, PropertyValue]:
     """Return the values of `NAME=VALUE` options.
 
     `NAME=` without a value restores the default of the property. `find` returns the definition of a property.
@@ -42,7 +42,7 @@ def change_properties(session: Session, kind: str, option: str, given: Iterable[
     from quorate.model.common_properties import CLASSES, find_common
     from quorate.schema.changes import PropertyChange
 
-    values = given_properties(option, given, lambda name: find_common(CLASSES[kind].settable, name))
+    values = parse_properties(option, given, lambda name: find_common(CLASSES[kind].settable, name))
     session.finish(session.change("PATCH", *path, body=PropertyChange(properties=values)), "changed")
 
 

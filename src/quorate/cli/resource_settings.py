@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from quorate.cli.property_values import given_properties, secret_properties
+from quorate.cli.property_values import parse_properties, secret_properties
 from quorate.model.common_properties import RESOURCE_PROPERTIES, find_common
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind
 
@@ -88,7 +88,7 @@ def resource_properties(
         return find_common(RESOURCE_PROPERTIES, name) if find(name) is None else None
 
     shared = [word for word in given if find_shared(word.partition("=")[0])]
-    private = given_properties("--set", [word for word in given if word not in shared], find)
+    private = parse_properties("--set", [word for word in given if word not in shared], find)
     shared += [f"{name}={text}" for name, text in options.items() if text is not None]
-    common = given_properties("--set", shared, lambda name: find_common(RESOURCE_PROPERTIES, name))
+    common = parse_properties("--set", shared, lambda name: find_common(RESOURCE_PROPERTIES, name))
     return private | secret_properties(secrets, find), common

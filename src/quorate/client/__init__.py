@@ -13,7 +13,7 @@ from typing import Final
 from quorate.client.async_cluster import AsyncChange, AsyncCluster
 from quorate.client.cluster import Change, Cluster
 from quorate.client.endpoints import find_cluster
-from quorate.client.errors import CallFailed, ChangeFailed, NoConnection, NotFinished, NotNow, OutcomeUnknown
+from quorate.client.errors import CallFailed, ChangeFailed, NoConnection, NotFinished, OutcomeUnknown, Unavailable
 from quorate.model.problems import Refused
 
 __all__ = [
@@ -25,9 +25,9 @@ __all__ = [
     "Cluster",
     "NoConnection",
     "NotFinished",
-    "NotNow",
     "OutcomeUnknown",
     "Refused",
+    "Unavailable",
     "open_cluster",
 ]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple, TypeVar
 
-from quorate.client.errors import NotNow, OutcomeUnknown
+from quorate.client.errors import OutcomeUnknown, Unavailable
 from quorate.model.base import Damaged, Value, decode
 from quorate.model.problems import Refused, error
 from quorate.schema.problems import ProblemDocument
@@ -20,11 +20,11 @@ class Answer(NamedTuple):
 
 
 def decode_answer(answer: Answer, kind: type[V]) -> V:
-    """Decode the body of a successful response. Raise NotNow if it is malformed."""
+    """Decode the body of a successful response. Raise Unavailable if it is malformed."""
     try:
         return decode(answer.content, kind, "answer")
     except Damaged as problem:
-        raise NotNow([error("unexpected_answer", status=answer.status, problem=problem)]) from problem
+        raise Unavailable([error("unexpected_answer", status=answer.status, problem=problem)]) from problem
 
 
 def raise_problems(answer: Answer) -> None:
@@ -38,7 +38,7 @@ def raise_problems(answer: Answer) -> None:
         problems = (error("unexpected_answer", status=answer.status, problem=text),)
     match answer.status:
         case 503:
-            raise NotNow(problems)
+            raise Unavailable(problems)
         case status if status >= 500:
             raise OutcomeUnknown(problems)
         case _:

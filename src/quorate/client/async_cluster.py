@@ -200,21 +200,21 @@ class AsyncCluster:
         return await self.change("POST", "groups", name, "start", query=query, reason=reason, preview=preview)
 
     async def group_offline(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncChange:
-        """Stop a group and keep it offline. `group_online` describes `reason` and `preview`."""
+        """Stop a group and keep it offline. `start_group` describes `reason` and `preview`."""
         return await self.change("POST", "groups", name, "stop", reason=reason, preview=preview)
 
     async def move_group(self, name: str, *, to: str = "", reason: str = "", preview: bool = False) -> AsyncChange:
-        """Move a group to the node `to`, or to the best other node. `group_online` describes `reason` and `preview`."""
+        """Move a group to the node `to`, or to the best other node. `start_group` describes `reason` and `preview`."""
         return await self.change(
             "POST", "groups", name, "move", body=MoveRequest(to=to), reason=reason, preview=preview
         )
 
     async def drain_node(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncChange:
-        """Move all groups away from a node, and pause it. `group_online` describes the parameters."""
+        """Move all groups away from a node, and pause it. `start_group` describes the parameters."""
         return await self.change("POST", "nodes", name, "drain", body=DrainRequest(), reason=reason, preview=preview)
 
     async def resume_node(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncChange:
-        """Let a drained node take groups again. `group_online` describes `reason` and `preview`."""
+        """Let a drained node take groups again. `start_group` describes `reason` and `preview`."""
         return await self.change("POST", "nodes", name, "resume", reason=reason, preview=preview)
 
     async def register_type(self, name: str, code: str, *, reason: str = "", preview: bool = False) -> AsyncChange:
@@ -222,7 +222,7 @@ class AsyncCluster:
         return await self.change("PUT", "resource-types", name, body={"code": code}, reason=reason, preview=preview)
 
     async def unregister_type(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncChange:
-        """Remove a registered resource type that no resource uses. `group_online` describes the parameters."""
+        """Remove a registered resource type that no resource uses. `start_group` describes the parameters."""
         return await self.change("DELETE", "resource-types", name, reason=reason, preview=preview)
 
     # ---------------------------------------------------------------- every other route

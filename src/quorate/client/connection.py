@@ -16,7 +16,7 @@ from typing import Final, TypeVar
 
 from quorate.client.answers import Answer, decode_answer, raise_problems
 from quorate.client.endpoints import Endpoint, endpoints_of, no_connection
-from quorate.client.errors import CallFailed, NoConnection, NotNow, OutcomeUnknown
+from quorate.client.errors import CallFailed, NoConnection, OutcomeUnknown, Unavailable
 from quorate.client.links import Link, LinkLost, Request
 from quorate.client.renewal import renew_profile
 from quorate.model.base import Damaged, MutableState, Value, decode, encode, field
@@ -184,7 +184,7 @@ class Connection:
                 continue
             try:
                 raise_problems(answer)
-            except NotNow as problem:
+            except Unavailable as problem:
                 attempts.add(problem)
             except OutcomeUnknown as problem:
                 if answer.status != 504 or not is_repeatable:

@@ -30,7 +30,7 @@ class CallFailed(Exception):
         super().__init__("; ".join(problem.what for problem in self.problems))
 
 
-class NotNow(CallFailed):
+class Unavailable(CallFailed):
     """Raised if the cluster is temporarily unable to execute the request.
 
     Nothing was changed, and the same request can succeed later.

@@ -28,7 +28,7 @@ HEADERS: Final = {
 MAX_FORM_BYTES: Final = 65_536
 
 
-def own_text(session: str) -> str:
+def csrf_token(session: str) -> str:
     """Return the CSRF token for this session's forms."""
     return hmac.new(session.encode(), b"quorate form", hashlib.sha256).hexdigest()
 
@@ -36,7 +36,7 @@ def own_text(session: str) -> str:
 async def comes_from_own_page(request: Request, session: str) -> bool:
     """Return True if the form is same-origin and has this session's CSRF token."""
     form = await read_form(request)
-    return same_origin(request) and hmac.compare_digest(form.get("own_text", ""), own_text(session))
+    return same_origin(request) and hmac.compare_digest(form.get("own_text", ""), csrf_token(session))
 
 
 async def read_form(request: Request) -> dict[str, str]:

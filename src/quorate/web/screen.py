@@ -18,7 +18,7 @@ from quorate.schema.previews import Forecast
 from quorate.web import drawing
 from quorate.web.cluster_now import ClusterNow
 from quorate.web.pages.remedies import remedy_of
-from quorate.web.protection import own_text
+from quorate.web.protection import csrf_token
 from quorate.web.results import Results
 from quorate.web.service import Service
 from quorate.web.templating import make_templates
@@ -60,7 +60,7 @@ class Screen:
 
     def show(self, template: str, session: str, summary: ClusterSummary, section: str, /, **values: object) -> Response:
         """Render a page in the layout. `section` is its menu section."""
-        own, result = own_text(session), self._results.of(session)
+        own, result = csrf_token(session), self._results.of(session)
         return self.render(template, 200, summary=summary, section=section, own_text=own, result=result, **values)
 
     def render(self, template: str, status: int, /, **values: object) -> Response:

@@ -11,7 +11,7 @@ from starlette.responses import RedirectResponse, Response
 from quorate.model.problems import Problem
 from quorate.schema.objects import WhoAmI
 from quorate.schema.users import SignInRequest
-from quorate.web.protection import own_text, read_form, same_origin
+from quorate.web.protection import csrf_token, read_form, same_origin
 from quorate.web.screen import Screen
 from quorate.web.service import NotDone, Service
 from quorate.wire.console_connection import cookie_of, session_text
@@ -49,7 +49,7 @@ class SigningIn:
         return self._continue(session, request.url.path, await _typed(request), 403)
 
     def _continue(self, session: str, back: str, typed: dict[str, str], status: int = 200) -> Response:
-        return self._screen.render("continue.html", status, back=back, typed=typed, own_text=own_text(session))
+        return self._screen.render("continue.html", status, back=back, typed=typed, own_text=csrf_token(session))
 
     async def is_known(self, session: str) -> bool:
         """Return False if the daemon no longer accepts this session."""

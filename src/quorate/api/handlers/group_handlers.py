@@ -43,7 +43,7 @@ DESTROY_WAIT_S = 15.0
 
 
 @one_change
-async def group_online(call: Call[NoInput]) -> ChangeResponse:
+async def start_group(call: Call[NoInput]) -> ChangeResponse:
     """Bring a group online and keep it online. With `to`, start it on that node."""
     ignore, now, to = call.flag("ignore_locked"), call.flag("now"), call.query.get("to")
     accept_loss = call.flag("accept_loss")

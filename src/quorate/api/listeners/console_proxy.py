@@ -19,7 +19,7 @@ from typing import Final
 from quorate.api.listeners.identity import user_of
 from quorate.api.listeners.unidentified_connections import (
     UnidentifiedConnections,
-    end_at_once,
+    abort,
     serve_tls,
     stop_listening,
     tcp_listener,
@@ -109,7 +109,7 @@ class ConsoleProxy:
             self._connections.discard(task)
             self._passed.discard(passed)
             for one in filter(None, (writer, console)):
-                end_at_once(one)
+                abort(one)
             if (problem := reader.exception()) is not None:
                 problem.__traceback__ = None  # it references the reader and keeps its buffer alive
 
@@ -120,7 +120,7 @@ class ConsoleProxy:
         if crowd:
             oldest = min(crowd, key=lambda one: one.active_s)
             self._passed.discard(oldest)
-            end_at_once(oldest.browser)
+            abort(oldest.browser)
 
     async def _connect(self, address: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Connect to the console, starting it if necessary. Raises OSError."""

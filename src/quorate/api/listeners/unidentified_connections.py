@@ -194,7 +194,7 @@ def with_streams(
     return lambda: asyncio.StreamReaderProtocol(asyncio.StreamReader(), serve)
 
 
-def end_at_once(connection: asyncio.StreamWriter) -> None:
+def abort(connection: asyncio.StreamWriter) -> None:
     """Abort a connection without waiting for the peer.
 
     Python 3.11.2 (Debian 12) raises AttributeError if a TLS connection is already closed.

@@ -242,7 +242,7 @@ def _move_to_other_node(view: ClusterView, spec: GroupSpec, change_context: Chan
     if known is None or known.record.phase == "hold" or not is_group_offline(view, spec.id) or spec.locked_from_moving:
         return None
     owner = known.record.owner
-    found, placement_state = _objection_to_owner(view, spec, owner), PlacementState(view, change_context.at_s)
+    found, placement_state = _owner_violation(view, spec, owner), PlacementState(view, change_context.at_s)
     if (found is None or found.code not in BY_RULE) and would_leave(placement_state, spec, owner) is None:
         return None
     best, _ = choose(placement_state, spec, "move", owner=owner, without=frozenset({owner}), runs=True)
@@ -251,7 +251,7 @@ def _move_to_other_node(view: ClusterView, spec: GroupSpec, change_context: Chan
     return Move(id=change_context.audit_id, reason=change_context.reason, author=change_context.author, starts=True)
 
 
-def _objection_to_owner(view: ClusterView, spec: GroupSpec, owner: int) -> Reason | None:
+def _owner_violation(view: ClusterView, spec: GroupSpec, owner: int) -> Reason | None:
     """Return why the group cannot run on its owner, or None.
 
     Report that the owner is draining only if there is no other reason, because the drain can end while the group is
@@ -269,7 +269,7 @@ def owner_problems(view: ClusterView, spec: GroupSpec) -> list[Problem]:
     assignment = assignment_of(view, spec.id)
     if assignment is None or assignment.phase == "hold":
         return []  # a group on hold goes to the first node that can take it
-    found = _objection_to_owner(view, spec, assignment.owner)
+    found = _owner_violation(view, spec, assignment.owner)
     if found is None or found.code in REPORTED_ELSEWHERE:
         return []
     node, reason = node_name(view, assignment.owner), in_words(view, found)

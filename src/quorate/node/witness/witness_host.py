@@ -26,7 +26,7 @@ from quorate.adapters.etcd.program import MemberSettings, MemberTls, command
 from quorate.adapters.etcd.watching import range_end
 from quorate.api.listeners.unidentified_connections import (
     UnidentifiedConnections,
-    end_at_once,
+    abort,
     serve_tls,
     stop_listening,
     tcp_listener,
@@ -301,7 +301,7 @@ class WitnessedCluster:
                     await writer.drain()
                     writer.close()
                     await writer.wait_closed()
-            end_at_once(writer)
+            abort(writer)
             answering.discard(writer)
 
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=str(self._tls.authority))
@@ -319,7 +319,7 @@ class WitnessedCluster:
             if server is not None:
                 await stop_listening(server)
                 for writer in answering:
-                    end_at_once(writer)  # the server forgets its open connections when it closes
+                    abort(writer)  # the server forgets its open connections when it closes
                 await unidentified.end_all()
 
     def _node_addresses(self) -> set[str]:

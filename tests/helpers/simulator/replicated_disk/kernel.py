@@ -226,7 +226,7 @@ class FakeDevice(Device):
         if write is not None and write.has_program and (write.is_local or write.is_remote):
             self._acknowledged(write.number)
 
-    def end_at_once(self) -> None:
+    def abort(self) -> None:
         """Do what `adapters.replicated_disks` does."""
         self.is_alone = False
         self._close()
@@ -321,7 +321,7 @@ class FakeDevice(Device):
     @override
     async def end(self) -> None:
         await Turn()
-        self.end_at_once()
+        self.abort()
 
     @override
     async def connect(self, own: str, peer: str, port: int, secret: str, *, gives_up_changes: bool = False) -> None:

@@ -150,7 +150,7 @@ class World:
 
     def _end_lease(self, node: Node) -> None:
         if not node.is_paused:
-            node.device.end_at_once()
+            node.device.abort()
             node.restart()
 
     def _pause(self, node: Node) -> None:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from quorate.cli.property_values import given_properties
+from quorate.cli.property_values import parse_properties
 from quorate.cli.session import Session, changes, ignore_agent, reads
 from quorate.model.amounts import amount_text
 from quorate.model.common_properties import CLASSES, find_common
@@ -95,7 +95,7 @@ def _values(session: Session, kind: str, name: str, given: list[str]) -> dict[st
     def find(wanted: str) -> PropertyDefinition | None:
         return find_common(settable, wanted) or of_type(wanted)
 
-    return given_properties("PROPERTY=VALUE", given, find)
+    return parse_properties("PROPERTY=VALUE", given, find)
 
 
 def properties_page(found: PropertyList, *, wsfc: bool) -> Page:

@@ -6,7 +6,7 @@ import click
 
 from quorate.cli.commands.maintenance import of_group
 from quorate.cli.noun import Noun
-from quorate.cli.property_values import change_properties, given_properties
+from quorate.cli.property_values import change_properties, parse_properties
 from quorate.cli.session import Session, changes, ignore_locked, not_empty, reads, refuse_options, split_names
 
 
@@ -68,7 +68,7 @@ def create(
         name=name,
         preferred_owners=split_names(preferred),
         failback=failback or "",
-        properties=given_properties("--set", properties, lambda given: find_common(GROUP.settable, given)),
+        properties=parse_properties("--set", properties, lambda given: find_common(GROUP.settable, given)),
     )
     session.finish(session.change("POST", "groups", body=request), "created")
 

@@ -13,7 +13,7 @@ import click
 from quorate.cli.lease_question import with_chosen_lease
 from quorate.cli.node_checks import node_warnings, with_findings
 from quorate.cli.noun import PropertyCommand
-from quorate.cli.property_values import given_properties
+from quorate.cli.property_values import parse_properties
 from quorate.cli.resource_settings import common_options, finder_of, finder_of_type, resource_properties
 from quorate.cli.secret_files import secret_file_option
 from quorate.cli.session import (
@@ -272,7 +272,7 @@ def copy(
         group=group,
         with_dependencies=with_dependencies,
         names=parse_pairs("--call", names, "OLD=NEW"),
-        properties=given_properties("--set", properties, finder_of(session, name)) if properties else {},
+        properties=parse_properties("--set", properties, finder_of(session, name)) if properties else {},
     )
     session.finish(
         session.change("POST", "resources", name, "copy", body=request), f"created as a copy of {name}; it is offline"

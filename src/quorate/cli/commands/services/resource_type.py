@@ -9,7 +9,7 @@ import click
 
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.noun import Noun
-from quorate.cli.property_values import given_properties, secret_properties
+from quorate.cli.property_values import parse_properties, secret_properties
 from quorate.cli.secret_files import secret_file_option
 from quorate.cli.session import Session, changes, local, not_empty, reads
 
@@ -181,7 +181,7 @@ def check_type(
             raise Refused([error("type_file_unusable", file=quoted(name), reason=str(problem))]) from problem
         raise Refused([error("type_unusable", type=quoted(name), reason=str(problem))]) from problem
     find, manifest = kind.manifest.find, kind.manifest
-    given = given_properties("--set", properties, find) | secret_properties(secrets, find)
+    given = parse_properties("--set", properties, find) | secret_properties(secrets, find)
     if manifest.is_replicated and not (in_lab and write and read):
         raise Refused([error("type_check_needs_clients", type=manifest.name)])
     if in_lab:
