@@ -93,7 +93,7 @@ def on_node(count: int) -> None:
     assert identity is not None
     own = next(spec for spec in load_replica(paths, identity).nodes if spec.node == identity.node)
     etcd = http.client.HTTPSConnection(urlsplit(own.client_url).netloc, context=tls_context(paths.pki))
-    api = LocalConnection(paths.service_socket)
+    api = LocalConnection(paths.daemon_socket)
     changes = ({"description": f"change {number}"} for number in itertools.count())
 
     def change() -> None:

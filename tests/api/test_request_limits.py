@@ -23,7 +23,7 @@ from quorate.api.routes import MAX_BODY_BYTES, ROUTES
 from quorate.web.app import Console
 from quorate.web.protection import MAX_FORM_BYTES
 from quorate.web.server import BrowserProtocol, console_config
-from quorate.web.service import Service
+from quorate.web.service import DaemonClient
 from quorate.web.signing_in import COOKIE
 
 RETRY_FOR_S = 30.0
@@ -70,7 +70,7 @@ async def targets(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterat
                 for route in routes_of(build_app(rest.world, Forwarder(None, tuple)))
             ]
         return
-    async with Service(tmp_path / "no service") as service:
+    async with DaemonClient(tmp_path / "no service") as service:
         console, socket, state = Console(service), tmp_path / "console.sock", ServerState()
         protocol = functools.partial(BrowserProtocol, console_config(console, socket), state, {})
         async with await asyncio.get_running_loop().create_unix_server(protocol, socket, backlog=200):

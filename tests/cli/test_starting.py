@@ -44,15 +44,15 @@ class Pauses:
     def __call__(self, pause_s: float) -> None:
         self.count += 1
         if self.count == self.opens_at:
-            self._file_paths.service_socket.unlink(missing_ok=True)
-            self.socket.bind(str(self._file_paths.service_socket))
+            self._file_paths.daemon_socket.unlink(missing_ok=True)
+            self.socket.bind(str(self._file_paths.daemon_socket))
             self.socket.listen()
 
 
 @pytest.mark.parametrize("left_over", [False, True])
 def test_command_waits_until_the_service_of_a_starting_node_listens(file_paths: FilePaths, left_over: bool) -> None:
     if left_over:  # the socket file of a service that was killed: nothing listens there
-        file_paths.service_socket.touch()
+        file_paths.daemon_socket.touch()
     pauses = Pauses(file_paths, 3)
     with running_node(file_paths), pauses.socket:
         wait_for_service(file_paths, pause=pauses)
@@ -79,7 +79,7 @@ def test_command_for_another_endpoint_does_not_use_the_local_socket(
     for name in ("QUORATE_ENDPOINT", "QUORATE_PROFILE"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setenv("QUORATE_ROOT", str(file_paths.root))
-    assert local_socket() == file_paths.service_socket
+    assert local_socket() == file_paths.daemon_socket
     assert local_socket("https://10.0.0.1:7400") is None
     for name in ("QUORATE_ENDPOINT", "QUORATE_PROFILE"):
         with monkeypatch.context() as elsewhere:
@@ -93,7 +93,7 @@ def test_command_on_a_node_without_a_service_says_what_to_do(file_paths: FilePat
     file_paths.identity.touch()
     if left_over:
         with socket.socket(socket.AF_UNIX) as previous:
-            previous.bind(str(file_paths.service_socket))
+            previous.bind(str(file_paths.daemon_socket))
     told = CliRunner().invoke(main, ["group", "list"], env={"QUORATE_ROOT": str(file_paths.root)})
     assert (told.exit_code, "[service_not_answering" in told.stderr) == (4, True), told.stderr
     assert "on another node" in told.stderr

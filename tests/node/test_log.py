@@ -12,7 +12,7 @@ from quorate.model.common_properties.cluster import CLUSTER_PROPERTIES
 from quorate.model.line_limit import MAX_LINES, PERIOD_S
 from quorate.model.resources.properties import check_value
 from quorate.node.hardening import log as sentinel_log
-from quorate.node.log import LEVELS, RETRY_PERIOD_S, LibraryLog, ServiceLog
+from quorate.node.log import LEVELS, RETRY_PERIOD_S, DaemonLog, LibraryLog
 
 
 def lines(capsys: pytest.CaptureFixture[str]) -> list[dict[str, object]]:
@@ -20,7 +20,7 @@ def lines(capsys: pytest.CaptureFixture[str]) -> list[dict[str, object]]:
 
 
 def test_log_line_contains_the_event_its_fields_and_both_clocks(capsys: pytest.CaptureFixture[str]) -> None:
-    ServiceLog().info("assignment", group="g", owner=2, what=ValueError("odd"))
+    DaemonLog().info("assignment", group="g", owner=2, what=ValueError("odd"))
     (line,) = lines(capsys)
     assert (line["event"], line["level"], line["group"], line["owner"]) == ("assignment", "info", "g", 2)
     assert line["what"] == "odd"
@@ -29,7 +29,7 @@ def test_log_line_contains_the_event_its_fields_and_both_clocks(capsys: pytest.C
 
 @pytest.mark.parametrize("level", LEVELS)
 def test_lines_below_the_log_level_are_not_written(capsys: pytest.CaptureFixture[str], level: str) -> None:
-    log = ServiceLog()
+    log = DaemonLog()
     log.set_level(level, 0)
     write_each(log)
     assert "".join(str(line["event"]) for line in lines(capsys)) == "abcde"[LEVELS.index(level) :]
@@ -37,7 +37,7 @@ def test_lines_below_the_log_level_are_not_written(capsys: pytest.CaptureFixture
 
 def test_same_reason_for_a_retry_is_logged_once_a_minute(capsys: pytest.CaptureFixture[str]) -> None:
     clock = [0.0]
-    log = ServiceLog(lambda: clock[0])
+    log = DaemonLog(lambda: clock[0])
     for clock[0], detail in (
         (0.0, "slow"),
         (0.5, "slow"),
@@ -49,7 +49,7 @@ def test_same_reason_for_a_retry_is_logged_once_a_minute(capsys: pytest.CaptureF
     assert [line["detail"] for line in lines(capsys)] == ["slow", "gone", "gone"]
 
 
-def write_each(log: ServiceLog) -> None:
+def write_each(log: DaemonLog) -> None:
     log.trace("a")
     log.debug("b")
     log.info("c")
@@ -59,7 +59,7 @@ def write_each(log: ServiceLog) -> None:
 
 @pytest.mark.conformance("SL-04")
 def test_level_of_the_cluster_changes_the_amount_of_log_lines(capsys: pytest.CaptureFixture[str]) -> None:
-    log, amounts = ServiceLog(), list[int]()
+    log, amounts = DaemonLog(), list[int]()
     for level in range(6):
         log.set_level("", level)
         write_each(log)
@@ -72,7 +72,7 @@ def test_level_of_the_cluster_changes_the_amount_of_log_lines(capsys: pytest.Cap
 def test_writing_to_the_log_raises_no_error_if_the_disk_is_full(monkeypatch: pytest.MonkeyPatch) -> None:
     with open("/dev/full", "w") as full:  # noqa: PTH123 - a device
         monkeypatch.setattr("sys.stderr", full)
-        ServiceLog().warning("nobody will read this")
+        DaemonLog().warning("nobody will read this")
         sentinel_log("nor this")
         monkeypatch.undo()
         with pytest.raises(OSError, match="No space"):
@@ -90,7 +90,7 @@ def record(text: str, error: BaseException | None = None) -> logging.LogRecord:
 
 def test_log_lines_of_libraries_are_limited_and_omitted_lines_are_counted(capsys: pytest.CaptureFixture[str]) -> None:
     now_s = 100.0
-    library = LibraryLog(ServiceLog(), lambda: now_s)
+    library = LibraryLog(DaemonLog(), lambda: now_s)
     for at in range(3 * MAX_LINES):
         library.handle(record(f"Invalid HTTP request {at}"))
     now_s += PERIOD_S
@@ -106,7 +106,7 @@ def test_log_lines_of_libraries_are_limited_and_omitted_lines_are_counted(capsys
 
 
 def test_traceback_of_a_library_is_part_of_its_log_line(capsys: pytest.CaptureFixture[str]) -> None:
-    LibraryLog(ServiceLog()).handle(record("POST /v1/groups", ValueError("odd")))
+    LibraryLog(DaemonLog()).handle(record("POST /v1/groups", ValueError("odd")))
     (line,) = lines(capsys)
     assert (line["detail"], line["level"]) == ("POST /v1/groups", "error")
     assert "ValueError: odd" in str(line["traceback"])

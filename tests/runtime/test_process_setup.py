@@ -35,7 +35,7 @@ def test_variables_of_the_site_reach_only_the_object_store(monkeypatch: pytest.M
         assert "unchosen" not in made().values()
     for proxy, passed in ((Proxy(), {"AWS_ACCESS_KEY_ID", "https_proxy"}), (PROXY, {"AWS_ACCESS_KEY_ID"})):
         assert {
-            name for name, value in process_setup.service_environment(proxy).items() if value == "unchosen"
+            name for name, value in process_setup.daemon_environment(proxy).items() if value == "unchosen"
         } == passed
 
 

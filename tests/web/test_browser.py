@@ -35,7 +35,7 @@ from quorate.model.versions import Software
 from quorate.output.actions import ACTIONS
 from quorate.schema.fencing import NewFenceDevice
 from quorate.web.app import Console
-from quorate.web.service import Service
+from quorate.web.service import DaemonClient
 
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.slow, pytest.mark.needs("chromium")]
 
@@ -109,7 +109,7 @@ async def address(tmp_path: Path) -> AsyncIterator[tuple[NodeInMemory, str]]:
         await add_past(world)
         server = ApiServer()
         assert not await server.start(world, None, (), None, ConsoleSocket(tmp_path / "console.sock", os.geteuid()))
-        async with Service(tmp_path / "console.sock") as service:
+        async with DaemonClient(tmp_path / "console.sock") as service:
             console = Console(service, wait_s=0)
             web = uvicorn.Server(
                 uvicorn.Config(console.app(), host="127.0.0.1", port=0, lifespan="off", log_config=None)

@@ -20,7 +20,7 @@ from quorate.schema.objects import ClusterStatus, WhoAmI
 from quorate.web.budgets import MAX_CHARGE_S, Budgets
 from quorate.web.cluster_now import ClusterNow
 from quorate.web.live import Live
-from quorate.web.service import Service
+from quorate.web.service import DaemonClient
 from quorate.web.views import Views
 
 SESSION = "a session"
@@ -52,7 +52,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
 async def test_page_does_not_look_live_after_an_error_has_ended_the_stream_of_changes(
     tmp_path: Path, hidden_faults: Callable[[], str]
 ) -> None:
-    async with Service(tmp_path / "console.sock") as service:
+    async with DaemonClient(tmp_path / "console.sock") as service:
         live = Live(service)
         events = live.follow(SESSION, lambda _: float("no number"))
         assert [await anext(events) for _ in range(3)][-1].startswith(b"event: silent")
@@ -62,7 +62,7 @@ async def test_page_does_not_look_live_after_an_error_has_ended_the_stream_of_ch
 
 @pytest.mark.slow
 async def test_stream_of_an_open_page_ends_with_its_session(world: NodeInMemory, tmp_path: Path) -> None:
-    async with Service(tmp_path / "console.sock") as service, asyncio.timeout(60):
+    async with DaemonClient(tmp_path / "console.sock") as service, asyncio.timeout(60):
         live = Live(service)
         events = live.follow(SESSION, lambda _: 0.0)
         while not (await anext(events)).startswith(b"event: changed"):
@@ -76,7 +76,7 @@ async def test_stream_of_an_open_page_ends_with_its_session(world: NodeInMemory,
 async def test_changed_group_is_shown_without_the_whole_status_and_a_deleted_one_disappears(
     world: NodeInMemory, tmp_path: Path
 ) -> None:
-    async with Service(tmp_path / "console.sock") as service:
+    async with DaemonClient(tmp_path / "console.sock") as service:
         budgets = Budgets()
         views = Views(service, budgets, lambda: None)
         now, changes = ClusterNow(service, views, budgets), service.changes(SESSION)
@@ -107,7 +107,7 @@ async def test_changed_group_is_shown_without_the_whole_status_and_a_deleted_one
 async def test_costly_view_stays_old_for_a_while_and_then_the_pages_are_told(
     world: NodeInMemory, tmp_path: Path
 ) -> None:
-    async with Service(tmp_path / "console.sock") as service:
+    async with DaemonClient(tmp_path / "console.sock") as service:
         budgets, renewals = Budgets(), asyncio.Queue[None]()
         views = Views(service, budgets, lambda: renewals.put_nowait(None))
 

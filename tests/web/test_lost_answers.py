@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from quorate.schema.objects import WhoAmI
-from quorate.web.service import NotDone, Service
+from quorate.web.service import DaemonClient, NotDone
 
 MOVE = ("a session", "POST", "/v1/groups/web/move")
 
@@ -26,7 +26,7 @@ async def test_outcome_is_unknown_only_if_the_service_has_received_a_change(tmp_
         await reader.readuntil(b"\r\n\r\n")
         writer.close()
 
-    async with Service(tmp_path / "console.sock") as service:
+    async with DaemonClient(tmp_path / "console.sock") as service:
         assert await problem_of(service.change(*MOVE, {})) == "service_silent", "nothing was sent"
         async with await asyncio.start_unix_server(end_without_answer, tmp_path / "console.sock"):
             assert await problem_of(service.change(*MOVE, {})) == "answer_lost"

@@ -23,7 +23,7 @@ def wait_for_service(file_paths: FilePaths, *, pause: Callable[[float], None] = 
     """Return when this machine's service answers, when this machine runs no node, or after `START_TIMEOUT_S`."""
     attempts = 0
     while (
-        not _listens(file_paths.service_socket) and attempts * ASK_AGAIN_S < START_TIMEOUT_S and _node_runs(file_paths)
+        not _listens(file_paths.daemon_socket) and attempts * ASK_AGAIN_S < START_TIMEOUT_S and _node_runs(file_paths)
     ):
         attempts += 1
         pause(ASK_AGAIN_S)

@@ -31,7 +31,7 @@ NORMAL: Final = 3
 RETRY_PERIOD_S: Final = 60.0
 
 
-class ServiceLog:
+class DaemonLog:
     """The daemon's structured logger."""
 
     def __init__(self, now_s: Callable[[], float] = boot_time_s) -> None:
@@ -89,7 +89,7 @@ class ServiceLog:
             pass  # a full disk loses log lines, but must not crash the daemon
 
 
-log: Final = ServiceLog()
+log: Final = DaemonLog()
 """The logger that the whole daemon uses."""
 
 
@@ -100,7 +100,7 @@ class LibraryLog(logging.Handler):
     a few lines a minute, and its next line says how many were dropped.
     """
 
-    def __init__(self, target: ServiceLog, now_s: Callable[[], float] = boot_time_s) -> None:
+    def __init__(self, target: DaemonLog, now_s: Callable[[], float] = boot_time_s) -> None:
         super().__init__(logging.WARNING)
         self._target, self._now_s = target, now_s
         self._limit = LineLimit()

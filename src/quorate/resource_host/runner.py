@@ -51,7 +51,7 @@ from quorate.resource_host.outages import Outages
 from quorate.resource_host.own_code import OwnCode
 from quorate.resource_host.program_answers import ProgramAnswers
 from quorate.resource_host.server import Connection, Server
-from quorate.resource_host.service_requests import ServiceRequests
+from quorate.resource_host.service_requests import DaemonRequests
 from quorate.resource_host.settings import HostSettings
 from quorate.resource_host.type_code import readable
 from quorate.resource_host.watchdog_thread import WatchdogThread
@@ -115,11 +115,11 @@ class Runner:
         self._addresses = AddressTable(settings.guard)
         self.outages = Outages()
         self._watchdog_thread.periodic_calls += [self.outages.note_lease, self._addresses.refresh]
-        self._requests = ServiceRequests(
+        self._requests = DaemonRequests(
             lambda request: self._server.send_to_newest(request)  # noqa: PLW0108 - created below
         )
         self._server = Server(
-            self.inventory, self._command, self._requests.service_connected, self.known_secrets.hide_in_report
+            self.inventory, self._command, self._requests.on_connected, self.known_secrets.hide_in_report
         )
         self._sockets: dict[str, ProgramSocket] = {}
         """The socket of each resource through which its programs reach the cluster."""

@@ -23,7 +23,7 @@ REPEAT_S: Final = 0.1
 LOCKS: Final = "/v1/locks"
 
 
-class ServiceRequests:
+class DaemonRequests:
     """The pending requests from all of a resource host's programs to the daemon.
 
     `send` sends a request to the newest daemon, and does nothing if none is connected.
@@ -76,7 +76,7 @@ class ServiceRequests:
         if answer is not None and not answer.done():
             answer.set_result(message.answer)
 
-    def service_connected(self) -> None:
+    def on_connected(self) -> None:
         """Resend all pending requests to the daemon that has just connected."""
         for message, _ in list(self._waiting.values()):
             self._send(message)

@@ -73,7 +73,7 @@ def quorate_environment() -> dict[str, str]:
     return _passed_on(*_FOR_QUORATE)
 
 
-def service_environment(chosen: proxy.Proxy) -> dict[str, str]:
+def daemon_environment(chosen: proxy.Proxy) -> dict[str, str]:
     """Return the daemon's environment. Only the object store library reads the standard proxy variables."""
     standard = chosen.for_programs() or _passed_on(*proxy.STANDARD_VARIABLES)
     return _passed_on(*_FOR_QUORATE, *_FOR_OBJECT_STORES) | chosen.for_quorate() | standard

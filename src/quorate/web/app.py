@@ -56,7 +56,7 @@ from quorate.web.pages.trouble import Trouble, culprit, group_trouble, shown_log
 from quorate.web.protection import LimitedBodies, SafeHeaders, comes_from_own_page, read_form
 from quorate.web.results import Results
 from quorate.web.screen import Screen
-from quorate.web.service import NotDone, Service, or_no_changes, or_none
+from quorate.web.service import DaemonClient, NotDone, or_no_changes, or_none
 from quorate.web.setup_pages import SetupPages
 from quorate.web.signing_in import SigningIn, session_of
 from quorate.web.views import Views
@@ -72,18 +72,18 @@ class Console:
     `wait_s` is how long to wait for a change before showing the next page.
     """
 
-    def __init__(self, service: Service, wait_s: float = WAIT_S) -> None:
-        self._service, budgets = service, Budgets()
-        self._live = Live(service)
-        self._views = Views(service, budgets, self._live.changed)
-        self._now = ClusterNow(service, self._views, budgets)
+    def __init__(self, daemon: DaemonClient, wait_s: float = WAIT_S) -> None:
+        self._daemon, budgets = daemon, Budgets()
+        self._live = Live(daemon)
+        self._views = Views(daemon, budgets, self._live.changed)
+        self._now = ClusterNow(daemon, self._views, budgets)
         results = self._results = Results(self._live.changed)
-        self._screen = Screen(service, self._views, self._now, results)
-        self._signing_in = SigningIn(service, self._screen)
-        self._health = HealthPages(service, self._screen, self._views, results)
-        dialogs = Dialogs(service, self._screen.show, results, wait_s)
-        self._changing = Changing(service, self._screen, dialogs, Wizards(service, dialogs, self._screen.show))
-        self._setup = SetupPages(service, self._screen, self._changing)
+        self._screen = Screen(daemon, self._views, self._now, results)
+        self._signing_in = SigningIn(daemon, self._screen)
+        self._health = HealthPages(daemon, self._screen, self._views, results)
+        dialogs = Dialogs(daemon, self._screen.show, results, wait_s)
+        self._changing = Changing(daemon, self._screen, dialogs, Wizards(daemon, dialogs, self._screen.show))
+        self._setup = SetupPages(daemon, self._screen, self._changing)
 
     def app(self) -> Starlette:
         """Return the Starlette application."""
@@ -213,10 +213,10 @@ class Console:
         """Return a group's problem panel for the overview, or None if the group has been deleted."""
         path = f"/v1/groups/{quote(group.name)}/explanation"
         try:
-            found = await self._service.read(session, path, GroupExplanation)
+            found = await self._daemon.read(session, path, GroupExplanation)
         except NotDone:
             return None
-        log = await last_lines(self._service, session, summary, culprit(group.resources))
+        log = await last_lines(self._daemon, session, summary, culprit(group.resources))
         return group_trouble(summary, group, found, log)
 
     async def _groups(self, request: Request, session: str) -> Response:
@@ -231,13 +231,13 @@ class Console:
         path = f"/v1/groups/{quote(name)}"
         summary, group, found, dependencies, changes, incidents = await asyncio.gather(
             self._screen.summary(session),
-            self._service.read(session, path, GroupView),
-            self._service.read(session, f"{path}/explanation", GroupExplanation),
-            self._service.read(session, f"{path}/dependencies", GroupDependencies),
-            self._service.history(session, limit="6", object=name),
-            self._service.read(session, "/v1/incidents", IncidentList, group=name, limit="6"),
+            self._daemon.read(session, path, GroupView),
+            self._daemon.read(session, f"{path}/explanation", GroupExplanation),
+            self._daemon.read(session, f"{path}/dependencies", GroupDependencies),
+            self._daemon.history(session, limit="6", object=name),
+            self._daemon.read(session, "/v1/incidents", IncidentList, group=name, limit="6"),
         )
-        log = await last_lines(self._service, session, summary, culprit(group.resources))
+        log = await last_lines(self._daemon, session, summary, culprit(group.resources))
         content = group_page(summary, group, found, dependencies, changes, incidents, log)
         month = await self._health.this_month(session, summary.me, group.name)
         return self._screen.show("group.html", session, summary, "groups", content=content, month=month)
@@ -247,21 +247,21 @@ class Console:
         path = f"/v1/resources/{quote(name, safe='')}"
         summary, resource, found, impact, changes = await asyncio.gather(
             self._screen.summary(session),
-            self._service.read(session, path, ResourceView),
-            self._service.read(session, f"{path}/explanation", ResourceExplanation),
-            self._service.read(session, f"{path}/impact", ImpactView),
-            self._service.history(session, limit="6", object=name),
+            self._daemon.read(session, path, ResourceView),
+            self._daemon.read(session, f"{path}/explanation", ResourceExplanation),
+            self._daemon.read(session, f"{path}/impact", ImpactView),
+            self._daemon.history(session, limit="6", object=name),
         )
-        log = await last_lines(self._service, session, summary, culprit((resource,)))
+        log = await last_lines(self._daemon, session, summary, culprit((resource,)))
         content = resource_page(summary, resource, found, impact, changes, log)
         return self._screen.show("resource.html", session, summary, "groups", content=content)
 
     async def _log(self, request: Request, session: str) -> Response:
         path = f"/v1/resources/{quote(request.path_params['name'], safe='')}"
         summary, resource = await asyncio.gather(
-            self._screen.summary(session), self._service.read(session, path, ResourceView)
+            self._screen.summary(session), self._daemon.read(session, path, ResourceView)
         )
-        log = shown_log(summary.clock, resource, await read_log(self._service, session, resource))
+        log = shown_log(summary.clock, resource, await read_log(self._daemon, session, resource))
         return self._screen.show("log.html", session, summary, "groups", resource=resource, log=log)
 
     async def _find(self, request: Request, session: str) -> Response:
@@ -288,7 +288,7 @@ class Console:
     async def _nodes(self, request: Request, session: str) -> Response:
         del request
         summary = await self._screen.summary(session)
-        found = await or_none(self._service.read(session, "/v1/checks", CheckList))
+        found = await or_none(self._daemon.read(session, "/v1/checks", CheckList))
         checks = checks_table(found).rows if found is not None else ()
         return self._screen.show("nodes.html", session, summary, "nodes", content=node_rows(summary), checks=checks)
 
@@ -297,11 +297,11 @@ class Console:
         path = f"/v1/nodes/{quote(name)}"
         summary, node, found, interfaces, devices, changes = await asyncio.gather(
             self._screen.summary(session),
-            self._service.read(session, path, NodeView),
-            self._service.read(session, f"{path}/explanation", NodeExplanation),
-            self._service.read(session, "/v1/interfaces", InterfaceList),
-            self._service.read(session, "/v1/fence", FenceDeviceList),
-            self._service.history(session, limit="6", object=name),
+            self._daemon.read(session, path, NodeView),
+            self._daemon.read(session, f"{path}/explanation", NodeExplanation),
+            self._daemon.read(session, "/v1/interfaces", InterfaceList),
+            self._daemon.read(session, "/v1/fence", FenceDeviceList),
+            self._daemon.history(session, limit="6", object=name),
         )
         content = node_page(summary, node, found, interfaces, devices, changes)
         return self._screen.show("node.html", session, summary, "nodes", content=content)
@@ -311,7 +311,7 @@ class Console:
         about = asked.get("object", "")
         query = {name: value for name in ("object", "text", AFTER) if (value := asked.get(name))}
         summary = await self._screen.summary(session)
-        reading = self._service.read(session, "/v1/history", PastChanges, limit=str(MAX_ROWS + 1), **query)
+        reading = self._daemon.read(session, "/v1/history", PastChanges, limit=str(MAX_ROWS + 1), **query)
         changes = await (or_no_changes(reading) if summary.is_old else reading)  # without a majority, the page says so
         page = changes.changes[:MAX_ROWS]  # the extra change shows that there is a next page
         last = str(page[-1].revision) if len(changes.changes) > MAX_ROWS else ""
@@ -329,7 +329,7 @@ class Console:
 
     async def _networks(self, request: Request, session: str) -> Response:
         summary, paths = await asyncio.gather(
-            self._screen.summary(session), self._service.read(session, "/v1/paths", PathMatrix)
+            self._screen.summary(session), self._daemon.read(session, "/v1/paths", PathMatrix)
         )
         content = networks_page(summary, paths, request.query_params)
         return self._screen.show("networks.html", session, summary, "networks", content=content)
@@ -337,10 +337,10 @@ class Console:
     async def _quorum(self, request: Request, session: str) -> Response:
         without = request.query_params.getlist("without")
         summary, found = await asyncio.gather(
-            self._screen.summary(session), self._service.read(session, "/v1/quorum", QuorumView)
+            self._screen.summary(session), self._daemon.read(session, "/v1/quorum", QuorumView)
         )
         asked = (
-            await self._service.read(session, "/v1/quorum/would-hold", LossAnswer, without=",".join(without))
+            await self._daemon.read(session, "/v1/quorum/would-hold", LossAnswer, without=",".join(without))
             if without
             else None
         )
@@ -356,14 +356,14 @@ class Console:
     async def _report(self, request: Request, session: str) -> Response:
         """Return the report about an incident as a text file."""
         name = request.path_params["id"]
-        found = await self._service.read(session, f"/v1/incidents/{quote(name)}", IncidentView)
+        found = await self._daemon.read(session, f"/v1/incidents/{quote(name)}", IncidentView)
         headers = {"content-disposition": f'attachment; filename="incident-{quote(name)}.txt"'}
         return PlainTextResponse("\n".join(plain_lines(incident_text(found))) + "\n", headers=headers)
 
     async def _past_change(self, request: Request, session: str) -> Response:
         path = f"/v1/history/{quote(request.path_params['id'])}"
         summary, found = await asyncio.gather(
-            self._screen.summary(session), self._service.read(session, path, PastChangeView)
+            self._screen.summary(session), self._daemon.read(session, path, PastChangeView)
         )
         return self._screen.show(
             "past-change.html",
@@ -377,7 +377,7 @@ class Console:
 
     async def _follow(self, request: Request, session: str) -> Response:
         del request
-        await self._service.read(session, "/v1/me", WhoAmI)
+        await self._daemon.read(session, "/v1/me", WhoAmI)
         return StreamingResponse(self._live.follow(session, self._now.note), media_type="text/event-stream")
 
     async def _more(self, request: Request, session: str) -> Response:

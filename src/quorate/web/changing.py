@@ -28,7 +28,7 @@ from quorate.web.pages.drills import drill_dialog
 from quorate.web.pages.incidents import incident_page
 from quorate.web.pages.resource_dialogs import change_resource_dialog, new_resource_dialog
 from quorate.web.screen import Screen
-from quorate.web.service import NotDone, Service
+from quorate.web.service import DaemonClient, NotDone
 from quorate.web.wizards import Wizards
 
 SEVERAL: Final = "several"
@@ -38,8 +38,8 @@ SEVERAL: Final = "several"
 class Changing:
     """Handlers of the pages that change something."""
 
-    def __init__(self, service: Service, screen: Screen, dialogs: Dialogs, wizards: Wizards) -> None:
-        self._service, self._screen, self._dialogs, self._wizards = service, screen, dialogs, wizards
+    def __init__(self, daemon: DaemonClient, screen: Screen, dialogs: Dialogs, wizards: Wizards) -> None:
+        self._daemon, self._screen, self._dialogs, self._wizards = daemon, screen, dialogs, wizards
 
     async def change_setting(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Preview or apply new values for one setting or for all settings."""
@@ -57,7 +57,7 @@ class Changing:
         """Preview or apply the revert of a past change."""
         path = f"/v1/history/{quote(request.path_params['id'])}"
         summary, past = await asyncio.gather(
-            self._screen.summary(session), self._service.read(session, path, PastChangeView)
+            self._screen.summary(session), self._daemon.read(session, path, PastChangeView)
         )
         return await self._dialogs.answer(session, summary, revert_dialog(request.url.path, past, form), form)
 
@@ -74,7 +74,7 @@ class Changing:
     async def add_resource(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Preview or create a new resource in a group."""
         summary, types = await asyncio.gather(
-            self._screen.summary(session), self._service.read(session, "/v1/resource-types", TypeList)
+            self._screen.summary(session), self._daemon.read(session, "/v1/resource-types", TypeList)
         )
         chosen = await self._type(session, form.get("type", "").strip())
         dialog = new_resource_dialog(request.url.path, request.path_params["group"], types.types, chosen, form)
@@ -85,7 +85,7 @@ class Changing:
         name = request.path_params["name"]
         summary, resource, common = await asyncio.gather(
             self._screen.summary(session),
-            self._service.read(session, f"/v1/resources/{quote(name, safe='')}", ResourceView),
+            self._daemon.read(session, f"/v1/resources/{quote(name, safe='')}", ResourceView),
             self.settings_of(session, "resource", name),
         )
         chosen = await self._type(session, resource.type)
@@ -97,7 +97,7 @@ class Changing:
         if not name:
             return None
         with contextlib.suppress(NotDone):
-            return await self._service.read(session, f"/v1/resource-types/{quote(name, safe='')}", TypeView)
+            return await self._daemon.read(session, f"/v1/resource-types/{quote(name, safe='')}", TypeView)
         return None
 
     async def end_session(self, request: Request, session: str, form: dict[str, str]) -> Response:
@@ -135,7 +135,7 @@ class Changing:
         """Show the dialog for changing an alert receiver, or apply the change."""
         path = f"/v1/alert-receivers/{quote(request.path_params['id'], safe='')}"
         summary, receiver = await asyncio.gather(
-            self._screen.summary(session), self._service.read(session, path, AlertReceiverView)
+            self._screen.summary(session), self._daemon.read(session, path, AlertReceiverView)
         )
         return await self._dialogs.answer(
             session, summary, change_receiver_dialog(request.url.path, path, receiver, form), form
@@ -150,7 +150,7 @@ class Changing:
         """Show the dialog for adding or changing a user, or apply it."""
         name, role = request.path_params.get("id", ""), "viewer"
         if name:
-            users = (await self._service.read(session, "/v1/users", UserList)).users
+            users = (await self._daemon.read(session, "/v1/users", UserList)).users
             role = next((one.role for one in users if one.name == name and one.access == "password"), role)
         dialog = password_dialog(request.url.path, name, role, form)
         return await self._dialogs.answer(session, await self._screen.summary(session), dialog, form)
@@ -163,7 +163,7 @@ class Changing:
     async def set_device(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog for adding or changing a fence device, or apply it."""
         summary, name = await self._screen.summary(session), quote(request.path_params.get("id", ""), safe="")
-        current = await self._service.read(session, f"/v1/fence/{name}", FenceDeviceView) if name else None
+        current = await self._daemon.read(session, f"/v1/fence/{name}", FenceDeviceView) if name else None
         dialog = device_dialog(request.url.path, (node.name for node in summary.status.nodes), current, form)
         return await self._dialogs.answer(session, summary, dialog, form)
 
@@ -236,14 +236,14 @@ class Changing:
         text = form.get("text", "").replace("\r\n", "\n")
         if form.get("do") == "it":
             try:
-                await self._service.change(session, "POST", f"{path}/notes", {"text": text})
+                await self._daemon.change(session, "POST", f"{path}/notes", {"text": text})
                 return RedirectResponse(path.removeprefix("/v1"), 303)
             except NotDone as refused:
                 problems = refused.problems
         summary, found, changes = await asyncio.gather(
             self._screen.summary(session),
-            self._service.read(session, path, IncidentView),
-            self._service.history(session, limit="200"),
+            self._daemon.read(session, path, IncidentView),
+            self._daemon.history(session, limit="200"),
         )
         content = incident_page(summary, found, changes)
         return self._screen.show(
@@ -259,7 +259,7 @@ class Changing:
     async def settings_of(self, session: str, kind: str, name: str) -> tuple[PropertyView, ...]:
         """Return an object's properties. For the cluster, `name` is empty."""
         query = {"kind": kind} | ({"object": name} if name else {})
-        found = await self._service.read(session, "/v1/properties", PropertyList, **query)
+        found = await self._daemon.read(session, "/v1/properties", PropertyList, **query)
         return found.objects[0].properties
 
     def unknown_page(self, request: Request) -> Response:

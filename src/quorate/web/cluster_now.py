@@ -17,7 +17,7 @@ from quorate.runtime.tasks import start_task
 from quorate.schema.events import DatabaseChange
 from quorate.schema.objects import ClusterStatus, GroupView, WhoAmI
 from quorate.web.budgets import Budgets
-from quorate.web.service import NotDone, Service
+from quorate.web.service import DaemonClient, NotDone
 from quorate.web.views import Views, position_of
 
 STATUS_PATH: Final = "/v1/cluster"
@@ -29,8 +29,8 @@ Position = tuple[int, int]
 class ClusterNow:
     """Keeps the cached cluster status up to date."""
 
-    def __init__(self, service: Service, views: Views, budgets: Budgets) -> None:
-        self._service, self._views, self._budgets = service, views, budgets
+    def __init__(self, daemon: DaemonClient, views: Views, budgets: Budgets) -> None:
+        self._daemon, self._views, self._budgets = daemon, views, budgets
         self._status: ClusterStatus | None = None
         self._whole: ClusterStatus | None = None
         """The last full status from the daemon."""
@@ -91,7 +91,7 @@ class ClusterNow:
             self._at = max(self._at, told)
             return
         paths = (f"/v1/groups/{quote(name)}" for name in names)
-        fresh = await asyncio.gather(*(self._service.read(session, path, GroupView) for path in paths))
+        fresh = await asyncio.gather(*(self._daemon.read(session, path, GroupView) for path in paths))
         self._status, self._at = _with_groups(status, fresh), told
         self._groups = {name: changed for name, changed in self._groups.items() if changed > told}
 

@@ -28,7 +28,7 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.previews import Preview
 from quorate.web.pages.dialog import SETTING, Dialog
 from quorate.web.results import Result, Results
-from quorate.web.service import NotDone, Service
+from quorate.web.service import DaemonClient, NotDone
 
 WAIT_S: Final = 1.0
 """How long to wait for a change, so that a quick one has taken effect when the next page appears."""
@@ -50,8 +50,8 @@ class Show(Protocol):
 class Dialogs:
     """Shows dialogs and commits their changes."""
 
-    def __init__(self, service: Service, show: Show, results: Results, wait_s: float) -> None:
-        self._service, self._show, self._results, self._wait_s = service, show, results, wait_s
+    def __init__(self, daemon: DaemonClient, show: Show, results: Results, wait_s: float) -> None:
+        self._daemon, self._show, self._results, self._wait_s = daemon, show, results, wait_s
 
     async def answer(self, session: str, summary: ClusterSummary, dialog: Dialog, form: Mapping[str, str]) -> Response:
         """Show the dialog, or commit its change if the user has seen the consequences and confirmed."""
@@ -75,7 +75,7 @@ class Dialogs:
             answer = await self._ask(session, dialog, query)
             preview, warnings = answer.preview, answer.warnings
             if dialog.loses and preview is not None:
-                loss = await self._service.read(session, f"/v1/what-if/node-loss/{quote(dialog.loses)}", Preview)
+                loss = await self._daemon.read(session, f"/v1/what-if/node-loss/{quote(dialog.loses)}", Preview)
                 preview = replace(loss, digest=preview.digest, has_changes=True)
         except NotDone as refused:
             if _may(summary, dialog) or any(problem.code != "not_allowed" for problem in refused.problems):
@@ -87,7 +87,7 @@ class Dialogs:
 
         The daemon validates the reason before all other fields, so retry without an invalid reason to get the rest.
         """
-        ask = functools.partial(self._service.change, session, dialog.method, dialog.path, dialog.body, preview="true")
+        ask = functools.partial(self._daemon.change, session, dialog.method, dialog.path, dialog.body, preview="true")
         try:
             return await ask(**query)
         except NotDone as refused:
@@ -103,7 +103,7 @@ class Dialogs:
         """Commit the change and record its result. Raises NotDone."""
         change_id = make_change_id(time_s, os.urandom(RANDOM_BYTES)) if dialog.has_id else ""
         own = {"change_id": change_id} if change_id else {}
-        made = await self._service.change(
+        made = await self._daemon.change(
             session,
             dialog.method,
             dialog.path,
@@ -116,7 +116,7 @@ class Dialogs:
         undo = dialog.undo
         if change_id and not undo:
             with contextlib.suppress(NotDone):  # nothing was written, or the history cannot be read now
-                past = await self._service.read(session, f"/v1/history/{change_id}", PastChangeView)
+                past = await self._daemon.read(session, f"/v1/history/{change_id}", PastChangeView)
                 undo = f"/changes/{change_id}/revert" if past.objects else ""
         result = Result(dialog.what, made.outcome, made.problems, undo)
         if dialog.loses:  # fencing is not retried
@@ -124,7 +124,7 @@ class Dialogs:
         if made.outcome in {"done", "failed"} or not change_id:
             self._results.note(session, result)
             return
-        end = self._service.change(
+        end = self._daemon.change(
             session,
             dialog.method,
             dialog.path,

@@ -25,7 +25,7 @@ from quorate.web.pages.long_lists import AFTER, page_links
 from quorate.web.protection import read_form
 from quorate.web.results import Result, Results
 from quorate.web.screen import Screen
-from quorate.web.service import NotDone, Service, or_none
+from quorate.web.service import DaemonClient, NotDone, or_none
 from quorate.web.views import Views
 
 AVAILABILITY: Final = "/v1/availability"
@@ -36,15 +36,15 @@ TEST_WAIT_S: Final = 2.0
 class HealthPages:
     """Shows availability, alerts and drills."""
 
-    def __init__(self, service: Service, screen: Screen, views: Views, results: Results) -> None:
-        self._service, self._screen, self._views, self._results = service, screen, views, results
+    def __init__(self, daemon: DaemonClient, screen: Screen, views: Views, results: Results) -> None:
+        self._daemon, self._screen, self._views, self._results = daemon, screen, views, results
 
     async def availability(self, request: Request, session: str) -> Response:
         """Show each group's uptime in a month."""
         asked = request.query_params
         month = {"month": asked["month"]} if asked.get("month") else {}
         summary, found = await asyncio.gather(
-            self._screen.summary(session), self._service.read(session, AVAILABILITY, AvailabilityList, **month)
+            self._screen.summary(session), self._daemon.read(session, AVAILABILITY, AvailabilityList, **month)
         )
         text = asked.get("q", "")
         content = availability_page(found, f"{summary.clock.now:%Y-%m}", text, asked.get(AFTER, ""))
@@ -63,8 +63,8 @@ class HealthPages:
         del request
         summary, receivers, found = await asyncio.gather(
             self._screen.summary(session),
-            self._service.read(session, "/v1/alert-receivers", AlertReceiverList),
-            self._service.read(session, "/v1/alerts", AlertList),
+            self._daemon.read(session, "/v1/alert-receivers", AlertReceiverList),
+            self._daemon.read(session, "/v1/alerts", AlertList),
         )
         content = alerts_page(summary, receivers.receivers, found)
         return self._screen.show("alerts.html", session, summary, "settings", content=content)
@@ -74,7 +74,7 @@ class HealthPages:
         receiver = (await read_form(request)).get("receiver", "")
 
         async def send() -> tuple[Problem, ...]:
-            sent = await self._service.send_test(session, receiver)
+            sent = await self._daemon.send_test(session, receiver)
             problem = error("alert_not_sent", node=sent.answered_by, receiver=receiver, why=sent.problem)
             return () if sent.succeeded else (problem,)
 
@@ -85,7 +85,7 @@ class HealthPages:
         device = (await read_form(request)).get("device", "")
 
         async def ask() -> tuple[Problem, ...]:
-            found = await self._service.read(session, f"/v1/fence/{quote(device, safe='')}/test", FenceTest)
+            found = await self._daemon.read(session, f"/v1/fence/{quote(device, safe='')}/test", FenceTest)
             failed = (f"{one.node}: {one.found}".removeprefix(": ") for one in found.checks if not one.succeeded)
             problem = error("device_test_failed", node=found.answered_by, device=device, why="; ".join(failed))
             return () if found.succeeded else (problem,)
@@ -110,7 +110,7 @@ class HealthPages:
         """Show the latest drills and the available kinds of drill."""
         del request
         summary, found = await asyncio.gather(
-            self._screen.summary(session), self._service.read(session, "/v1/drills", DrillList)
+            self._screen.summary(session), self._daemon.read(session, "/v1/drills", DrillList)
         )
         content = drills_page(summary, found)
         return self._screen.show(

@@ -16,7 +16,7 @@ from quorate.output.cluster_summary import LATE_S
 from quorate.runtime.tasks import start_supervised
 from quorate.schema.events import DatabaseChange
 from quorate.schema.objects import WhoAmI
-from quorate.web.service import NotDone, Service
+from quorate.web.service import DaemonClient, NotDone
 
 ALIVE_S: Final = 1.0
 """Keepalive interval for a page's event stream."""
@@ -33,8 +33,8 @@ state."""
 class Live:
     """Fans out change events to all open pages."""
 
-    def __init__(self, service: Service) -> None:
-        self._service = service
+    def __init__(self, daemon: DaemonClient) -> None:
+        self._daemon = daemon
         self._sessions = Counter[str]()
         """The sessions of the open pages. One of them is used to read the events."""
         self._change = asyncio.Event()
@@ -104,7 +104,7 @@ class Live:
             await asyncio.sleep(AGE_PERIOD_S)
             for session in tuple(self._sessions):
                 try:
-                    me = await self._service.read(session, "/v1/me", WhoAmI)
+                    me = await self._daemon.read(session, "/v1/me", WhoAmI)
                 except NotDone as problem:
                     if problem.status == 403:
                         del self._sessions[session]
@@ -118,7 +118,7 @@ class Live:
         while self._sessions:
             session = next(iter(self._sessions))
             try:
-                async for change in self._service.changes(session):
+                async for change in self._daemon.changes(session):
                     self._is_connected = True
                     self._announce_after(note(change))
                     if session not in self._sessions:

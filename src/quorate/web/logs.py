@@ -11,7 +11,7 @@ from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.objects import ResourceView
 from quorate.schema.support import ResourceLog
 from quorate.web.pages.trouble import ShownLog, shown_log
-from quorate.web.service import NotDone, Service
+from quorate.web.service import DaemonClient, NotDone
 
 LAST_LINES: Final = 5
 TAIL_TIMEOUT_S: Final = 2.0
@@ -19,14 +19,14 @@ TAIL_TIMEOUT_S: Final = 2.0
 MAX_LINES: Final = 200
 
 
-async def read_log(service: Service, session: str, resource: ResourceView, lines: int = MAX_LINES) -> ResourceLog:
+async def read_log(daemon: DaemonClient, session: str, resource: ResourceView, lines: int = MAX_LINES) -> ResourceLog:
     """Return a resource's newest log lines. Raises NotDone."""
     path = f"/v1/resources/{quote(resource.full_name, safe='')}/log"
-    return await service.read(session, path, ResourceLog, limit=str(lines))
+    return await daemon.read(session, path, ResourceLog, limit=str(lines))
 
 
 async def last_lines(
-    service: Service, session: str, summary: ClusterSummary, resource: ResourceView | None
+    daemon: DaemonClient, session: str, summary: ClusterSummary, resource: ResourceView | None
 ) -> ShownLog | None:
     """Return the log tail of a failed resource. Return None if there is no such resource, or for a viewer."""
     if resource is None or summary.me.role == "viewer":
@@ -34,5 +34,5 @@ async def last_lines(
     found = None
     with contextlib.suppress(TimeoutError, NotDone):
         async with asyncio.timeout(TAIL_TIMEOUT_S):
-            found = await read_log(service, session, resource, LAST_LINES)
+            found = await read_log(daemon, session, resource, LAST_LINES)
     return shown_log(summary.clock, resource, found)

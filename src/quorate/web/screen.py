@@ -20,7 +20,7 @@ from quorate.web.cluster_now import ClusterNow
 from quorate.web.pages.remedies import remedy_of
 from quorate.web.protection import csrf_token
 from quorate.web.results import Results
-from quorate.web.service import Service
+from quorate.web.service import DaemonClient
 from quorate.web.templating import make_templates
 from quorate.web.views import Views
 
@@ -28,8 +28,8 @@ from quorate.web.views import Views
 class Screen:
     """Renders the templates."""
 
-    def __init__(self, service: Service, views: Views, now: ClusterNow, results: Results) -> None:
-        self._service, self._views, self._now, self._results = service, views, now, results
+    def __init__(self, daemon: DaemonClient, views: Views, now: ClusterNow, results: Results) -> None:
+        self._daemon, self._views, self._now, self._results = daemon, views, now, results
         self._templates = make_templates()
         self._templates.filters["listed"] = listed
         self._templates.filters["capitalize_first"] = capitalized
@@ -49,7 +49,7 @@ class Screen:
 
     async def summary(self, session: str) -> ClusterSummary:
         """Return the cluster summary that every page shows. Raises NotDone."""
-        me = await self._service.read(session, "/v1/me", WhoAmI)  # the daemon authorizes the session
+        me = await self._daemon.read(session, "/v1/me", WhoAmI)  # the daemon authorizes the session
         status, forecast, incidents = await asyncio.gather(
             self._now.read(session, me),
             self._views.read_if_ready(session, me, "/v1/forecast", Forecast),

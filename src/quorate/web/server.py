@@ -16,7 +16,7 @@ from uvicorn import Config, Server
 from quorate.adapters.http_connection import TimedProtocol
 from quorate.runtime.overriding import override
 from quorate.web.app import Console
-from quorate.web.service import Service
+from quorate.web.service import DaemonClient
 from quorate.wire.console_connection import browser_of
 
 MAX_REQUESTS: Final = 1000
@@ -65,10 +65,10 @@ def console_config(console: Console, own_socket: Path) -> Config:
     )
 
 
-async def serve(service_socket: Path, own_socket: Path) -> None:
+async def serve(daemon_socket: Path, own_socket: Path) -> None:
     """Serve browsers until the process is told to stop."""
-    async with Service(service_socket) as service:
-        console = Console(service)
+    async with DaemonClient(daemon_socket) as daemon:
+        console = Console(daemon)
         await QuietServer(console_config(console, own_socket)).serve()
         await console.stop()
 

@@ -35,7 +35,7 @@ MAX_CONNECTIONS: Final = 64
 KEEP_ALIVE_S: Final = 2.0
 """An idle connection is not reused after this time, because the daemon will soon close it."""
 ANSWER_LIMIT_BYTES: Final = 64 << 20
-SERVICE_URL: Final = "http://service"
+DAEMON_URL: Final = "http://service"
 SIGN_IN_PATH: Final = "/v1/sign-in"
 V = TypeVar("V", bound=Value)
 
@@ -48,7 +48,7 @@ class NotDone(Exception):
         self.status, self.problems = status, problems
 
 
-class Service:
+class DaemonClient:
     """An HTTP client for this node's daemon."""
 
     def __init__(self, socket: Path) -> None:
@@ -96,7 +96,7 @@ class Service:
     async def changes(self, session: str) -> AsyncIterator[DatabaseChange | None]:
         """Yield None once connected, then each store change. Raises NotDone."""
         headers = {"authorization": f"Bearer {session}"}
-        url = f"{SERVICE_URL}/v1/events?changes=true"
+        url = f"{DAEMON_URL}/v1/events?changes=true"
         request = HttpRequest("GET", url, timeout_s=EVENTS_SILENCE_S, max_bytes=ANSWER_LIMIT_BYTES, headers=headers)
         try:
             async with self._http.stream(request) as answer:
@@ -131,7 +131,7 @@ class Service:
         headers = {"authorization": f"Bearer {session}"} if session else {}
         request = HttpRequest(
             method,
-            SERVICE_URL + path,
+            DAEMON_URL + path,
             timeout_s=TIMEOUT_S,
             max_bytes=ANSWER_LIMIT_BYTES,
             query=query,

@@ -16,7 +16,7 @@ from quorate.schema.users import SessionList, UserList
 from quorate.web.changing import Changing
 from quorate.web.pages.settings import setting_row, setting_sections
 from quorate.web.screen import Screen
-from quorate.web.service import NotDone, Service
+from quorate.web.service import DaemonClient, NotDone
 
 V = TypeVar("V", bound=Value)
 
@@ -24,8 +24,8 @@ V = TypeVar("V", bound=Value)
 class SetupPages:
     """Shows the cluster's configuration."""
 
-    def __init__(self, service: Service, screen: Screen, changing: Changing) -> None:
-        self._service, self._screen, self._changing = service, screen, changing
+    def __init__(self, daemon: DaemonClient, screen: Screen, changing: Changing) -> None:
+        self._daemon, self._screen, self._changing = daemon, screen, changing
 
     async def settings(self, request: Request, session: str) -> Response:
         """Show an object's settings. The cluster's page also lists backups and join tokens."""
@@ -59,13 +59,13 @@ class SetupPages:
         """Show the fence devices."""
         del request
         summary, found = await asyncio.gather(
-            self._screen.summary(session), self._service.read(session, "/v1/fence", FenceDeviceList)
+            self._screen.summary(session), self._daemon.read(session, "/v1/fence", FenceDeviceList)
         )
         return self._screen.show("fencing.html", session, summary, "settings", content=found)
 
     async def _if_allowed(self, session: str, path: str, kind: type[V]) -> V | None:
         """Return a view, or None if the user may not see it or the node cannot read it now."""
         try:
-            return await self._service.read(session, path, kind)
+            return await self._daemon.read(session, path, kind)
         except NotDone:
             return None

@@ -13,7 +13,7 @@ from quorate.schema.objects import WhoAmI
 from quorate.schema.users import SignInRequest
 from quorate.web.protection import csrf_token, read_form, same_origin
 from quorate.web.screen import Screen
-from quorate.web.service import NotDone, Service
+from quorate.web.service import DaemonClient, NotDone
 from quorate.wire.console_connection import cookie_of, session_text
 
 COOKIE: Final = "__Host-quorate"
@@ -27,8 +27,8 @@ NEVER_KEPT: Final = frozenset({"own_text", "seen", "do"})
 class SigningIn:
     """The sign-in and sign-out pages."""
 
-    def __init__(self, service: Service, screen: Screen) -> None:
-        self._service, self._screen = service, screen
+    def __init__(self, daemon: DaemonClient, screen: Screen) -> None:
+        self._daemon, self._screen = daemon, screen
 
     async def ask(self, request: Request) -> Response:
         """Show the sign-in page, which then redirects to the requested page.
@@ -54,7 +54,7 @@ class SigningIn:
     async def is_known(self, session: str) -> bool:
         """Return False if the daemon no longer accepts this session."""
         try:
-            await self._service.read(session, "/v1/me", WhoAmI)
+            await self._daemon.read(session, "/v1/me", WhoAmI)
         except NotDone as problem:
             return problem.status != 403
         return True
@@ -65,7 +65,7 @@ class SigningIn:
         name, problems = "", tuple[Problem, ...]()
         if code:
             try:
-                name = (await self._service.sign_in(SignInRequest(code=code, only_look=True))).name
+                name = (await self._daemon.sign_in(SignInRequest(code=code, only_look=True))).name
             except NotDone as refused:  # the user can sign in with a password instead
                 code, problems = "", refused.problems
         return self._screen.render("sign-in.html", 200, code=code, problems=problems, name=name, back=back, typed={})
@@ -84,7 +84,7 @@ class SigningIn:
         if form.get("elsewhere") and _is_own_path(back) and own and await self.is_known(own):
             return self._continue(own, back, typed)
         try:
-            answer = await self._service.sign_in(SignInRequest(source=_address_of(request), only_look=False, **given))
+            answer = await self._daemon.sign_in(SignInRequest(source=_address_of(request), only_look=False, **given))
         except NotDone as problem:
             shown = {"code": "", "name": given["name"], "back": back, "typed": typed}
             return self._screen.render("sign-in.html", problem.status, problems=problem.problems, **shown)
@@ -97,7 +97,7 @@ class SigningIn:
     async def sign_out(self, request: Request, session: str) -> Response:
         """End a session."""
         del request
-        await self._service.sign_out(session)
+        await self._daemon.sign_out(session)
         response = RedirectResponse("/sign-in", 303)
         response.delete_cookie(COOKIE, secure=True, httponly=True, samesite="strict", path="/")
         return response

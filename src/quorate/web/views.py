@@ -14,7 +14,7 @@ from quorate.model.base import MutableState, Value
 from quorate.runtime.tasks import start_task
 from quorate.schema.objects import WhoAmI
 from quorate.web.budgets import Budgets, Key
-from quorate.web.service import NotDone, Service
+from quorate.web.service import DaemonClient, NotDone
 
 V = TypeVar("V", bound=Value)
 OLDEST_S: Final = 10.0
@@ -39,8 +39,8 @@ class _Kept(MutableState):
 class Views:
     """Caches the views that every page shows. `renewed` is called when pages should reload them."""
 
-    def __init__(self, service: Service, budgets: Budgets, renewed: Callable[[], None]) -> None:
-        self._service, self._budgets, self._renewed = service, budgets, renewed
+    def __init__(self, daemon: DaemonClient, budgets: Budgets, renewed: Callable[[], None]) -> None:
+        self._daemon, self._budgets, self._renewed = daemon, budgets, renewed
         self._kept: dict[Key, _Kept] = {}
         self._renewals: dict[Key, _Kept] = {}
         """Slow views that are being refreshed while pages still show the previous ones."""
@@ -64,7 +64,7 @@ class Views:
                 del self._kept[key]
             if problem.status != 403:
                 raise
-            return await self._service.read(session, path, kind, **query)  # another user's session has expired
+            return await self._daemon.read(session, path, kind, **query)  # another user's session has expired
 
     async def read_slow(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V:
         """Return a slow view without waiting, even if it is stale, and refresh it. Raises NotDone."""
@@ -121,7 +121,7 @@ class Views:
             self._renewed()
 
     def _ask(self, session: str, me: WhoAmI, path: str, kind: type[V], query: dict[str, str]) -> _Kept:
-        reading = self._service.read(session, path, kind, **query)
+        reading = self._daemon.read(session, path, kind, **query)
         answer: asyncio.Task[Value] = start_task(reading, "view", raises=NotDone)
         kept, began_s, key = _Kept(position_of(me), answer), _now_s(), _key(path, query)
 

@@ -34,7 +34,7 @@ from quorate.web.dialogs import Dialogs, Show
 from quorate.web.pages.dialog import Dialog, Field
 from quorate.web.pages.findings import Findings, findings_of
 from quorate.web.pages.quorum_choices import quorum_choices, quorum_dialog
-from quorate.web.service import NotDone, Service
+from quorate.web.service import DaemonClient, NotDone
 
 SERVICE: Final = "/make/service"
 STEPS: Final = ("Template", "Settings", "Nodes", "Look and create")
@@ -48,8 +48,8 @@ TYPE_PREFIXES: Final = {"unit": "systemd:", "disk": "systemd:", "agent": "ocf:"}
 class Wizards:
     """Handles the wizard pages."""
 
-    def __init__(self, service: Service, dialogs: Dialogs, show: Show) -> None:
-        self._service, self._dialogs, self._show = service, dialogs, show
+    def __init__(self, daemon: DaemonClient, dialogs: Dialogs, show: Show) -> None:
+        self._daemon, self._dialogs, self._show = daemon, dialogs, show
 
     async def make_service(self, session: str, summary: ClusterSummary, answers: Mapping[str, str]) -> Response:
         """Show a step of the wizard that makes a service highly available, or create the service."""
@@ -137,7 +137,7 @@ class Wizards:
         token, problems = None, tuple[Problem, ...]()
         if wants_token:
             try:
-                token = await self._service.make_token(session)
+                token = await self._daemon.make_token(session)
             except NotDone as refused:
                 problems = refused.problems
         command = "sudo quorate node join -"
@@ -148,7 +148,7 @@ class Wizards:
         if template not in TYPE_PREFIXES:
             return ()
         prefix = TYPE_PREFIXES[template]
-        found = await self._service.read(session, "/v1/resource-types", TypeList, text=prefix)
+        found = await self._daemon.read(session, "/v1/resource-types", TypeList, text=prefix)
         return tuple(name.removeprefix(prefix) for name in found.types if name.startswith(prefix))
 
     async def _ask_nodes(self, session: str, resources: Iterable[NewResource]) -> Findings:
@@ -159,7 +159,7 @@ class Wizards:
 
         async def ask(resource: NewResource) -> CanRunAnswer | None:
             try:
-                return await self._service.can_run(session, resource)
+                return await self._daemon.can_run(session, resource)
             except NotDone:
                 return None
 
@@ -169,7 +169,7 @@ class Wizards:
         """Return the problems with the answers so far, and the preview of the changes."""
         body = SeveralChanges(changes=changes_of(answers, resources_of(answers)))
         try:
-            answer = await self._service.change(session, "POST", "/v1/changes", body, preview="true")
+            answer = await self._daemon.change(session, "POST", "/v1/changes", body, preview="true")
         except NotDone as refused:
             return refused.problems, None
         return answer.warnings, answer.preview

@@ -206,14 +206,14 @@ ToSentinel = (
     | ReplaceProgram
     | ServiceEnds
 )
-ToService = Report | StopNode | Processes | Paths | StateCopied
+ToDaemon = Report | StopNode | Processes | Paths | StateCopied
 
 
 class BadLine(Exception):
     """Raised if the peer violates the protocol. The connection must be closed."""
 
 
-def encode(message: ToSentinel | ToService) -> bytes:
+def encode(message: ToSentinel | ToDaemon) -> bytes:
     """Return a message as one line of JSON."""
     return json.dumps([type(message).__name__, message], default=_fields, separators=(",", ":")).encode() + b"\n"
 
@@ -318,7 +318,7 @@ def _processes(raw: dict[str, Any]) -> Processes:
     return Processes(running, str(raw["request"]), str(raw["cannot_suspend"]))
 
 
-_DECODERS: Final[dict[str, Callable[[dict[str, Any]], ToSentinel | ToService]]] = {
+_DECODERS: Final[dict[str, Callable[[dict[str, Any]], ToSentinel | ToDaemon]]] = {
     "Order": _order,
     "Report": _report,
     "Renewal": lambda raw: Renewal(**raw),
@@ -344,7 +344,7 @@ _DECODERS: Final[dict[str, Callable[[dict[str, Any]], ToSentinel | ToService]]] 
 }
 
 
-def decode(line: bytes) -> ToSentinel | ToService:
+def decode(line: bytes) -> ToSentinel | ToDaemon:
     """Return the message in a line of JSON. Raises BadLine."""
     try:
         kind, raw = json.loads(line)
@@ -366,7 +366,7 @@ class Lines:
         """True if the end of a message is still missing."""
         return bool(self._rest)
 
-    def feed(self, data: bytes) -> list[ToSentinel | ToService]:
+    def feed(self, data: bytes) -> list[ToSentinel | ToDaemon]:
         """Add received bytes and return the messages that are now complete. Raises BadLine."""
         self._rest += data
         if len(self._rest) > LINE_LIMIT_BYTES:

@@ -31,7 +31,7 @@ from quorate.model.drills import Drill, DrilledGroup
 from quorate.node.config.paths import FilePaths
 from quorate.schema.alerts import NewAlertReceiver
 from quorate.web.app import Console
-from quorate.web.service import Service
+from quorate.web.service import DaemonClient
 from quorate.web.signing_in import COOKIE
 
 PASSWORD = "correct horse battery"
@@ -125,7 +125,7 @@ async def browser(tmp_path: Path) -> AsyncIterator[Browser]:
         await world.report_desired_states("web")
         server, tls = ApiServer(), TlsPaths.in_directory(FilePaths(tmp_path).pki)
         assert not await server.start(world, None, (), tls, ConsoleSocket(tmp_path / "console.sock", os.geteuid()))
-        async with Service(tmp_path / "console.sock") as service:
+        async with DaemonClient(tmp_path / "console.sock") as service:
             made = Browser(world, Console(service).app())
             async with made.http:
                 yield made

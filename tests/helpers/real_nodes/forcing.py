@@ -52,7 +52,7 @@ def until_status_says(lab: Lab, node: int, pattern: str) -> re.Match[str]:
     said = [""]
 
     def matches() -> bool:
-        done = quorate(lab, node, "status", "--endpoint", f"unix:{FilePaths(root).service_socket}")
+        done = quorate(lab, node, "status", "--endpoint", f"unix:{FilePaths(root).daemon_socket}")
         said.append(" ".join((done.stdout + done.stderr).split()))
         return re.search(pattern, said[-1]) is not None
 

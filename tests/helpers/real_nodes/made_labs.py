@@ -132,7 +132,7 @@ def shown(lab: Lab, *words: str, on: int = 1) -> dict[str, Any]:
     Without an endpoint, a machine whose node does not run yet can use root's profile, and get another node's answer.
     """
     root = Path(lab.backend.environment(lab.machine(on)).get("QUORATE_ROOT", "/"))
-    done = quorate(lab, on, *words, "--json", "--endpoint", f"unix:{FilePaths(root).service_socket}")
+    done = quorate(lab, on, *words, "--json", "--endpoint", f"unix:{FilePaths(root).daemon_socket}")
     found: dict[str, Any] = json.loads(done.stdout) if done.returncode == 0 else {}
     return found
 

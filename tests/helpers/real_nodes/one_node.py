@@ -68,7 +68,7 @@ class Node:
         with closing(socket.socket(socket.AF_UNIX)) as connection, closing(HTTPConnection("node")) as http:
             connection.settimeout(5.0)
             try:
-                connection.connect(str(self.file_paths.service_socket))
+                connection.connect(str(self.file_paths.daemon_socket))
                 http.sock = connection
                 http.request(method, path)
                 answer = http.getresponse()

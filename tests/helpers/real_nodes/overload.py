@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from quorate.node.sentinel.freezer import FREEZES
-from quorate.node.sentinel.node_processes import SERVICE_HANGS
+from quorate.node.sentinel.node_processes import HANG_LOG_PREFIX
 from quorate.node.sentinel.sentinel import ENDS_RESOURCES
 
 _BUSY = "import sys, time\nend = time.monotonic() + float(sys.argv[1])\nwhile time.monotonic() < end: pass"
@@ -52,6 +52,8 @@ class NodeLogs:
             with path.open("rb") as file:
                 file.seek(size)
                 lines = file.read().decode(errors="replace").splitlines()
-            stops = [line for line in lines if any(words in line for words in (ENDS_RESOURCES, FREEZES, SERVICE_HANGS))]
+            stops = [
+                line for line in lines if any(words in line for words in (ENDS_RESOURCES, FREEZES, HANG_LOG_PREFIX))
+            ]
             found += [f"{path.parent.name}: {line}" for line in stops]
         return found

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator
 
-from quorate.core.authority.lease import EXPIRED, EndAll, KeepOnly, LeaseMoved, Resume, ServiceHung, Suspend
+from quorate.core.authority.lease import EXPIRED, DaemonHung, EndAll, KeepOnly, LeaseMoved, Resume, Suspend
 from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
 from quorate.core.authority.timings import FREEZING_FRACTION
 from quorate.core.network.routes import RouteChoice
@@ -250,7 +250,7 @@ class SimSentinel:
                     machine.freezing_s = FREEZING_FRACTION * ending_s * self._options.can_suspend
                     self._timeline.counts[(1, "lease moved")] += 1
                     loop.watchdog_s = self._options.watchdog_s
-                case ServiceHung():
+                case DaemonHung():
                     self._timeline.counts[(12, "service hung")] += 1
                     if self._channel.connected:
                         self._service.die()

@@ -26,7 +26,7 @@ from quorate.core.network.paths import PathState
 from quorate.model.base import replace
 from quorate.model.records import Committed, Snapshot
 from quorate.model.resources.workload import ResourceState
-from quorate.node.service.decisions.loop import QUIET_STEP_S, ServiceDecisions
+from quorate.node.service.decisions.loop import QUIET_STEP_S, DaemonDecisions
 from quorate.node.service.decisions.outputs import (
     Decided,
     HostCommand,
@@ -70,7 +70,7 @@ class SimService:
         new_incarnation: Callable[[], str],
         sentinel_runs: Callable[[], bool],
     ) -> None:
-        self.loop: ServiceDecisions | None = None
+        self.loop: DaemonDecisions | None = None
         self.generation = 0
         self.watched_revision = 0
         self.cpu = Cpu(machine.timeline, 0.0)
@@ -382,6 +382,6 @@ class SimService:
         self.step()
 
 
-def _known_resources(loop: ServiceDecisions) -> frozenset[str]:
+def _known_resources(loop: DaemonDecisions) -> frozenset[str]:
     """Return all resources, with those of a copy that has left the view. The real service asks its hosts for these."""
     return frozenset(loop.view.resources).union(*(run.resources for run in loop.runs.values()))

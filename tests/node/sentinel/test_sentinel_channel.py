@@ -35,8 +35,8 @@ from quorate.wire.sentinel_channel import (
     ServiceEnds,
     StateCopied,
     StopNode,
+    ToDaemon,
     ToSentinel,
-    ToService,
     decode,
     encode,
 )
@@ -145,13 +145,13 @@ ANY = st.one_of(list(MESSAGES.values()))
 
 
 def test_every_message_type_of_both_directions_is_tested_here() -> None:
-    assert set(MESSAGES) == {*typing.get_args(ToSentinel), *typing.get_args(ToService)}
+    assert set(MESSAGES) == {*typing.get_args(ToSentinel), *typing.get_args(ToDaemon)}
 
 
 @pytest.mark.parametrize("kind", MESSAGES)
 def test_message_is_the_same_after_encoding_and_decoding(kind: type) -> None:
     @given(MESSAGES[kind])
-    def comes_back(message: ToSentinel | ToService) -> None:
+    def comes_back(message: ToSentinel | ToDaemon) -> None:
         assert decode(encode(message)) == message
 
     comes_back()
@@ -159,7 +159,7 @@ def test_message_is_the_same_after_encoding_and_decoding(kind: type) -> None:
 
 @given(st.lists(ANY, max_size=4), st.integers(1, 200))
 def test_messages_arrive_whole_and_in_order_however_the_bytes_are_cut(
-    messages: list[ToSentinel | ToService], size: int
+    messages: list[ToSentinel | ToDaemon], size: int
 ) -> None:
     data = b"".join(map(encode, messages))
     lines = Lines()

@@ -14,7 +14,7 @@ from in_memory.task_context import REPORT
 from real_nodes.real_processes import close_sockets, turn_until
 
 from quorate.core.authority.messages import Order
-from quorate.node.sentinel.service_connection import ServiceConnection
+from quorate.node.sentinel.service_connection import DaemonConnection
 from quorate.wire.sentinel_channel import (
     Lines,
     Processes,
@@ -22,8 +22,8 @@ from quorate.wire.sentinel_channel import (
     RunProcess,
     ServiceEnds,
     StopNode,
+    ToDaemon,
     ToSentinel,
-    ToService,
     encode,
 )
 
@@ -36,7 +36,7 @@ class Caller:
         self.socket.connect(str(path))
         self.socket.setblocking(False)
         self.ended = False
-        self.heard: list[ToSentinel | ToService] = []
+        self.heard: list[ToSentinel | ToDaemon] = []
         self._lines = Lines()
 
     def listen(self) -> bool:
@@ -59,9 +59,9 @@ class ConnectionUnderTest:
     def __init__(self, path: Path) -> None:
         self.path = path
         self.selector = selectors.DefaultSelector()
-        self.received: list[ToSentinel | ToService] = []
+        self.received: list[ToSentinel | ToDaemon] = []
         self.callers: list[Caller] = []
-        self.connection = ServiceConnection(path, self.selector, self.received.append, self._greet)
+        self.connection = DaemonConnection(path, self.selector, self.received.append, self._greet)
 
     def _greet(self) -> None:
         self.connection.send(REPORT)

@@ -35,7 +35,7 @@ from quorate.model.resources.workload import (
     ResourceStatus,
 )
 from quorate.node.service.decision_log import DecisionLog
-from quorate.node.service.decisions.loop import ServiceDecisions
+from quorate.node.service.decisions.loop import DaemonDecisions
 from quorate.node.service.decisions.outputs import SHARED, HostCommand, NeedHost, ReplicaOrder, StoreRequest
 from quorate.node.service.hosts import HostConnections
 from quorate.node.service.run_loop import RunLoop
@@ -55,7 +55,7 @@ class Node:
         self.running = running
         self.assignment = assignment
         self.heard: list[channel.Command] = []
-        self.loop = ServiceDecisions(
+        self.loop = DaemonDecisions(
             Membership(2, FAST, boot_id="b", new_incarnation=lambda: "2.b", now=0.0), wall_s=lambda: 0.0, now=0.0
         )
         self.loop.report(

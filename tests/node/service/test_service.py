@@ -18,20 +18,20 @@ from quorate.model.records import Change, Position, WatchBatch
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_renewal import AUTHORITY_WARN_DAYS
 from quorate.node.log import log
-from quorate.node.service.service import Service
+from quorate.node.service.service import Daemon
 from quorate.node.setup.create import SetupOptions, create_cluster
 from quorate.wire.sentinel_channel import QUORUM_STORAGE
 
 TIMEOUT_S = 60.0
 
 
-def create_service(root: Path) -> Service:
+def create_service(root: Path) -> Daemon:
     """Return the service of the first node of a new cluster."""
     networks = {"a": "10.77.1.1/24"}
     ports = {"client": 1, "peer": 2}  # at the usual ports, the database of another test could answer
     options = SetupOptions(name="alpha", node_name="node1", networks=networks, ports=ports, check_addresses=False)
     create_cluster(FilePaths(root), options)
-    return Service(FilePaths(root))
+    return Daemon(FilePaths(root))
 
 
 @pytest.mark.etcd

@@ -90,14 +90,14 @@ class _Channel:
         return _Proxy, (len(self.targets) - 1,)
 
 
-_to_service: Final = ContextVar[_Channel]("channel to the daemon")
+_to_daemon: Final = ContextVar[_Channel]("channel to the daemon")
 
 
 class _Proxy:
     """The worker's proxy for an object in the daemon."""
 
     def __init__(self, target: int) -> None:
-        self._target, self._channel = target, _to_service.get()
+        self._target, self._channel = target, _to_daemon.get()
         self._results = dict[str, object]()
 
     def __getattr__(self, method: str) -> Callable[..., object]:
@@ -113,7 +113,7 @@ class _Proxy:
 
 def serve(connection: socket.socket) -> None:
     """Run jobs until the daemon closes its end. Raises MemoryError."""
-    _to_service.set(channel := _Channel(connection))
+    _to_daemon.set(channel := _Channel(connection))
     with contextlib.suppress(ChannelClosed):
         while True:
             channel.send(_outcome_of(channel.receive()))

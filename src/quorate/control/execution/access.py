@@ -65,13 +65,13 @@ def caller_with_key(key: str, nodes: Iterable[NodeSpec], users: Mapping[str, Use
     return Caller("", Role.NOBODY, key=key)
 
 
-def local_caller(user_id: int, user_name: str, service_user_id: int) -> Caller:
+def local_caller(user_id: int, user_name: str, daemon_user_id: int) -> Caller:
     """Return the caller for a local user who connects over the Unix socket.
 
     Root is an administrator, and other users have no access. If the node does not run as root, as in a loopback lab,
     its user is an administrator too: that user could kill the node anyway.
     """
-    return Caller(user_name, Role.ADMINISTRATOR if user_id in {0, service_user_id} else Role.NOBODY)
+    return Caller(user_name, Role.ADMINISTRATOR if user_id in {0, daemon_user_id} else Role.NOBODY)
 
 
 def require_role(caller: Caller, role: Role) -> None:

@@ -75,13 +75,13 @@ class Resume:
 
 
 @dataclass(frozen=True, slots=True)
-class ServiceHung:
+class DaemonHung:
     """Effect: report that the daemon has made no progress within the hang timeout."""
 
     age_s: float
 
 
-Effect = EndAll | LeaseMoved | Suspend | KeepOnly | Resume | ServiceHung
+Effect = EndAll | LeaseMoved | Suspend | KeepOnly | Resume | DaemonHung
 
 
 class Phase(Enum):
@@ -162,7 +162,7 @@ class Lease:
         self._progress_at = now
         """When the daemon last made progress."""
         self._hung = False
-        """True if `ServiceHung` was returned since the daemon last made progress."""
+        """True if `DaemonHung` was returned since the daemon last made progress."""
 
     # ---------------------------------------------------------------- current state
 
@@ -450,7 +450,7 @@ class Lease:
             self._hung = True
             if self.order.coordinator == self.node:
                 self.released_epoch = max(self.released_epoch, self.order.epoch)
-            effects.append(ServiceHung(age))
+            effects.append(DaemonHung(age))
         return tuple(effects)
 
     def release_role(self) -> None:

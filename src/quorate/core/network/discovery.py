@@ -48,7 +48,7 @@ class _Sighting(MutableState):
     beside: list[frozenset[Subnet]] = []
 
 
-def service_addresses(view: ClusterView) -> frozenset[str]:
+def virtual_ips(view: ClusterView) -> frozenset[str]:
     """Return the virtual IPs: all property values of resources that are IP addresses."""
     values = (value for known in view.resources.values() for value in known.record.properties.values())
     return frozenset(address for value in values if isinstance(value, str) and (address := _address(value)))
@@ -59,7 +59,7 @@ def reportable(view: ClusterView, adapters: Iterable[AdapterStatus]) -> tuple[Ad
 
     Virtual IPs, fabric addresses and link-local addresses are left out.
     """
-    services = service_addresses(view)
+    services = virtual_ips(view)
     fabric = _fabric(view)
     found = []
     for adapter in adapters:

@@ -139,7 +139,7 @@ class SentinelLoop:
         self._silent: frozenset[Peer] = frozenset()
         self._reported_at = 0.0
         """When the last report was sent to the daemon."""
-        self._service_age_at = now
+        self._daemon_progress_at = now
         self._heard: dict[tuple[int, str], HeardFrame] = {}
         """For each node and network, the last datagram that proved the node alive."""
 
@@ -329,7 +329,7 @@ class SentinelLoop:
 
     def progress(self, now: float) -> None:
         """Record the daemon's progress, and report to it if the last report is older than an interval."""
-        self._service_age_at = now
+        self._daemon_progress_at = now
         self.lease.progress(now)
         if now - self._reported_at >= self._quickest_s:
             self._report(now)
@@ -468,7 +468,7 @@ class SentinelLoop:
             mutual=tuple(sorted(mutual)),
             ended=lease.ended,
             released_epoch=lease.released_epoch,
-            service_age_ms=int((now - self._service_age_at) * 1000),
+            service_age_ms=int((now - self._daemon_progress_at) * 1000),
             boot_id=self._boot_id,
             log=self.log,
             log_in_use=self.log_in_use,

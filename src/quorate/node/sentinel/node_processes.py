@@ -25,7 +25,7 @@ from quorate.node.hardening import log
 from quorate.node.sentinel.hang_detector import HangDetector
 from quorate.node.sentinel.holdings_server import HandlesServer
 from quorate.node.sentinel.process_rights import ProcessRights
-from quorate.node.sentinel.processes import HANG_LIMIT_S, HOST_PREFIX, SERVICE, Child, Children, ChildState
+from quorate.node.sentinel.processes import DAEMON, HANG_LIMIT_S, HOST_PREFIX, Child, Children, ChildState
 from quorate.node.sentinel.processor_groups import NotDivided, divide_group
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
@@ -33,11 +33,11 @@ from quorate.runtime.proxy import Proxy
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.host_names import PREVIOUS_PREFIX
 
-SERVICE_PROGRAM: Final = python_module("quorate.node.service.service")
-FORMER_SERVICE: Final = "former-service"
+DAEMON_ARGV: Final = python_module("quorate.node.service.service")
+PREVIOUS_DAEMON: Final = "former-service"
 """The process name of the previous release's daemon, which works until this release's daemon has started."""
 CONSOLE: Final = "console"
-SERVICE_HANGS: Final = "the daemon has not responded"
+HANG_LOG_PREFIX: Final = "the daemon has not responded"
 """The prefix of the log line about a hung daemon. The lab counts these lines."""
 
 
@@ -67,7 +67,7 @@ class NodeProcesses:
         self._guard = guard
         self._send = send
         self.hang_detector = HangDetector(timings.hang_limit_s)
-        self._service_wait = CpuWait(0)
+        self._daemon_wait = CpuWait(0)
         self.is_stand_in = False
         self.cannot_suspend = ""
         """Why this node kills all its groups when its lease expires; empty if it can suspend them."""
@@ -95,7 +95,7 @@ class NodeProcesses:
     def start(self, now: float) -> None:
         """Start the shared resource host and the daemon, and create the console's directory."""
         self.run_host("shared", now)
-        self.children.keep(SERVICE, SERVICE_PROGRAM, now, essential=True)
+        self.children.keep(DAEMON, DAEMON_ARGV, now, essential=True)
         if self._has_console:
             self._file_paths.console.mkdir(mode=0o700, exist_ok=True)
 
@@ -103,7 +103,7 @@ class NodeProcesses:
         """Keep the web console running, if this node has one."""
         if self._has_console:
             # The console starts in the directory of these sockets.
-            sockets = self._file_paths.console_service_socket.name, self._file_paths.console_socket.name
+            sockets = self._file_paths.console_daemon_socket.name, self._file_paths.console_socket.name
             self.children.keep(CONSOLE, python_module("quorate.web.server", *sockets), now)
 
     def run_host(self, name: str, now: float) -> None:
@@ -130,11 +130,11 @@ class NodeProcesses:
     def check(self, now: float) -> None:
         """Kill the daemon if it hangs, and start the processes that are due."""
         if self.hang_detector.needs_cpu_wait(now):
-            self.hang_detector.record_cpu_wait(self._service_wait.total_s(now), now)
+            self.hang_detector.record_cpu_wait(self._daemon_wait.total_s(now), now)
         silent_s = self.hang_detector.silent_s(now)
         if silent_s is not None:
-            log(f"{SERVICE_HANGS} for {silent_s:.1f} s; it is killed and started again")
-            self.children.kill(SERVICE)
+            log(f"{HANG_LOG_PREFIX} for {silent_s:.1f} s; it is killed and started again")
+            self.children.kill(DAEMON)
         self.children.start_due(now)
 
     def kill_hanging(self, now: float) -> None:
@@ -162,21 +162,21 @@ class NodeProcesses:
         self.children.end(CONSOLE)  # the next browser starts the one of this release
         self._upgrade = upgrade
 
-    def replace_service(self, now: float) -> None:
+    def replace_daemon(self, now: float) -> None:
         """Start this release's daemon. The previous daemon works until the new one has connected.
 
         Until then the new daemon has normal priority, so that its start does not delay the resources' programs.
         """
-        if SERVICE in self.children.running():
-            self.children.rename(SERVICE, FORMER_SERVICE, SERVICE_PROGRAM).replaced = True
-            self.children.keep(SERVICE, SERVICE_PROGRAM, now)
+        if DAEMON in self.children.running():
+            self.children.rename(DAEMON, PREVIOUS_DAEMON, DAEMON_ARGV).replaced = True
+            self.children.keep(DAEMON, DAEMON_ARGV, now)
 
-    def service_connected(self, now: float) -> None:
+    def on_daemon_connected(self, now: float) -> None:
         """Finish an upgrade, because this release's daemon has connected."""
-        self.children.kill(FORMER_SERVICE)  # two daemons must never act for one node
+        self.children.kill(PREVIOUS_DAEMON)  # two daemons must never act for one node
         if self._upgrade:
             self._request, self._upgrade = self._upgrade, ""
-            self.children.make_essential(SERVICE)
+            self.children.make_essential(DAEMON)
             self._replace_hosts(now)
         self.report()
 
@@ -210,9 +210,9 @@ class NodeProcesses:
     # ---------------------------------------------------------------- single processes
 
     def _started(self, child: Child) -> None:
-        if child.name == SERVICE:
+        if child.name == DAEMON:
             self.hang_detector.started(boot_time_s())
-            self._service_wait = CpuWait(child.pid)
+            self._daemon_wait = CpuWait(child.pid)
         self._selector.register(child.handle, selectors.EVENT_READ, lambda: self._reap(child))
         self.report()
 
@@ -238,7 +238,7 @@ class NodeProcesses:
         if not child.stopping and not child.replaced:
             how = f"signal {os.WTERMSIG(status)}" if os.WIFSIGNALED(status) else f"status {os.WEXITSTATUS(status)}"
             log(f"process {child.name} ended ({how})")
-        if child.name == SERVICE:
+        if child.name == DAEMON:
             self.hang_detector.stop_watching()
         if child.name.startswith(HOST_PREFIX):
             self._handles_server.host_died(child.name.removeprefix(HOST_PREFIX))

@@ -24,11 +24,11 @@ from quorate.node.hardening import log
 from quorate.node.sentinel.processor_groups import NodeGroups, join_group
 from quorate.runtime.process_setup import (
     TOOLS_CGROUP,
+    daemon_environment,
     etcd_environment,
     quorate_environment,
     raise_priority,
     reset_priority,
-    service_environment,
 )
 from quorate.runtime.proxy import Proxy
 
@@ -36,7 +36,7 @@ _PR_SET_PDEATHSIG: Final = 1
 _LIBC = ctypes.CDLL(None, use_errno=True)
 
 ENDING_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
-SERVICE: Final = "service"
+DAEMON: Final = "service"
 HOST_PREFIX: Final = "host-"
 PAUSE_FIRST_S: Final = 0.05
 MAX_BACKOFF_S: Final = 5.0
@@ -274,8 +274,8 @@ class Children:
         self._on_started(child)
 
     def _environment(self, name: str) -> dict[str, str]:
-        if name == SERVICE:
-            return service_environment(self.proxy) | ({TOOLS_CGROUP: str(self.groups.tools)} if self.groups else {})
+        if name == DAEMON:
+            return daemon_environment(self.proxy) | ({TOOLS_CGROUP: str(self.groups.tools)} if self.groups else {})
         if name.startswith(HOST_PREFIX):
             return quorate_environment() | self.proxy.for_quorate()
         return etcd_environment() if name in {"etcd", "temporary-member"} else quorate_environment()

@@ -22,7 +22,7 @@ import tomllib
 from typing import Final, cast
 
 from quorate.core.authority.heartbeat_intervals import Paces
-from quorate.core.authority.lease import EXPIRED, EndAll, KeepOnly, LeaseMoved, Resume, ServiceHung, Suspend
+from quorate.core.authority.lease import EXPIRED, DaemonHung, EndAll, KeepOnly, LeaseMoved, Resume, Suspend
 from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
 from quorate.core.authority.timings import ENDING_FRACTION, FREEZING_FRACTION, Pace
 from quorate.node.config.paths import FilePaths
@@ -43,7 +43,7 @@ from quorate.node.sentinel.next_program import CONTINUE, TRY, NextProgram, take_
 from quorate.node.sentinel.node_processes import NodeProcesses
 from quorate.node.sentinel.path_reports import PathReporter
 from quorate.node.sentinel.processes import ENDING_SIGNALS
-from quorate.node.sentinel.service_connection import ServiceConnection
+from quorate.node.sentinel.service_connection import DaemonConnection
 from quorate.node.sentinel.watchdog import WatchdogFeeder
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import RESTART_STATUS
@@ -150,11 +150,11 @@ class Sentinel:
             self._network.addresses.get(self.node, {}),
             managed=bool(options.get("manage_fabric", True)) and os.geteuid() == 0,
         )
-        self._service_connection = ServiceConnection(
+        self._daemon_connection = DaemonConnection(
             file_paths.sentinel_socket,
             self._selector,
             self._handle_message,
-            self._service_connected,
+            self._on_daemon_connected,
             previous.service if previous else -1,
         )
         self._processes = NodeProcesses(
@@ -164,7 +164,7 @@ class Sentinel:
             self._selector,
             self._handles_server,
             self._address_guard.table,
-            self._service_connection.send,
+            self._daemon_connection.send,
         )
         self._freezer: Freezer | None = None
         if (frozen_group := self._processes.divide()) is not None:
@@ -181,7 +181,7 @@ class Sentinel:
             options,
             self._selector,
             self._state,
-            self._service_connection.send,
+            self._daemon_connection.send,
             self._processes.stand_in,
         )
         self._settings: dict[type, Settings] = {}
@@ -231,19 +231,19 @@ class Sentinel:
 
     def _state(self) -> HandOver | None:
         """Return the state for a re-exec, or None while something is in progress that cannot be handed over."""
-        loop, service, hosts = (
+        loop, daemon, hosts = (
             self.loop.state(),
-            self._service_connection.descriptor,
+            self._daemon_connection.descriptor,
             self._handles_server.descriptors(),
         )
-        if loop is None or service is None or hosts is None:
+        if loop is None or daemon is None or hosts is None:
             return None
         return HandOver(
             loop=loop,
             messages=tuple(self._settings.values()),
             children=self._processes.children.state(),
             heartbeat_sockets=self._network.open_sockets(),
-            service=service,
+            service=daemon,
             hosts=hosts,
             lock=self._lock,
             routes=dict(self._fabric.choice.chosen),
@@ -304,7 +304,7 @@ class Sentinel:
         self._address_announcer.announce(self._network.addresses.get(self.node, {}), now)
         due_report = self._path_reporter.due_report(self.loop.links, now)
         if due_report is not None:
-            self._service_connection.send(due_report)
+            self._daemon_connection.send(due_report)
         if self._stop_limit_at and now >= self._stop_limit_at:
             log(
                 "the daemon did not stop in time; the sentinel kills all programs and removes all addresses of this "
@@ -327,7 +327,7 @@ class Sentinel:
                 case Send(node=node, network=network, frame=frame):
                     self._network.send(node, network, frame)
                 case Report():
-                    self._service_connection.send(output)
+                    self._daemon_connection.send(output)
                 case EndAll(incarnation=incarnation, reason=reason):
                     self._end_all(incarnation, reason)
                 case Suspend() | KeepOnly() | Resume():
@@ -344,14 +344,14 @@ class Sentinel:
                     self._address_guard.renew(until)
                     self._watchdog.arm()  # a node gets its first lease right after its admission
                     self.loop.watchdog_s = self._watchdog.armed_s
-                case ServiceHung():
+                case DaemonHung():
                     pass  # the coordinator role is already released; `HangDetector` decides about a kill
 
     def _replace_programs(self) -> None:
         """Replace the daemon or re-execute the sentinel, if that is due. Called right after a lease renewal."""
         if self._previous is not None:
             self._previous = None
-            self._processes.replace_service(boot_time_s())
+            self._processes.replace_daemon(boot_time_s())
         elif not self._stop_limit_at and not self._stopping:
             self._next_program.execute_wanted()
             if self._processes.is_stand_in:
@@ -373,15 +373,15 @@ class Sentinel:
 
     # ---------------------------------------------------------------- the daemon
 
-    def _service_connected(self) -> None:
+    def _on_daemon_connected(self) -> None:
         self.loop.report_now(boot_time_s())
-        self._processes.service_connected(boot_time_s())
+        self._processes.on_daemon_connected(boot_time_s())
         self._path_reporter.resend_all()
         self._checked_at = 0.0
         if self._stop_limit_at:
-            self._service_connection.send(channel.StopNode())  # the previous daemon did not finish the stop
+            self._daemon_connection.send(channel.StopNode())  # the previous daemon did not finish the stop
 
-    def _handle_message(self, message: channel.ToSentinel | channel.ToService) -> None:
+    def _handle_message(self, message: channel.ToSentinel | channel.ToDaemon) -> None:
         now = boot_time_s()
         self._processes.hang_detector.progress(now)
         match message:
@@ -412,7 +412,7 @@ class Sentinel:
             case _:
                 self._handle_process_command(message, now)
 
-    def _handle_process_command(self, message: channel.ToSentinel | channel.ToService, now: float) -> None:
+    def _handle_process_command(self, message: channel.ToSentinel | channel.ToDaemon, now: float) -> None:
         """Start, stop or replace this node's processes, as the daemon requests."""
         match message:
             case channel.RunProcess(name=name, argv=argv):
@@ -496,14 +496,14 @@ class Sentinel:
     def _signalled(self) -> None:
         if not {signal.SIGTERM, signal.SIGINT} & set(self._wakeup[0].recv(64)):
             return
-        if self._stop_limit_at or not self._service_connection.connected:
+        if self._stop_limit_at or not self._daemon_connection.connected:
             self._end_node()
         else:
             if self.loop.lease.suspension is not None:  # frozen groups cannot stop gracefully
                 self.loop.end(STOPPING, boot_time_s())
             self._stop_limit_at = boot_time_s() + float(cast("float", self._options.get("shutdown_limit_s", 60.0)))
             self._limit_suspension()
-            self._service_connection.send(channel.StopNode())
+            self._daemon_connection.send(channel.StopNode())
 
     def _end_node(self) -> None:
         """Stop all processes of the node: first the resources' programs, then the hosts, the daemon and etcd."""

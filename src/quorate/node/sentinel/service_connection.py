@@ -34,14 +34,14 @@ def listen(path: Path, selector: selectors.BaseSelector, accepted: Callable[[soc
     selector.register(listener, selectors.EVENT_READ, accept)
 
 
-class ServiceConnection:
+class DaemonConnection:
     """Sends messages to the daemon, and passes each of the daemon's messages to `on_message`."""
 
     def __init__(
         self,
         path: Path,
         selector: selectors.BaseSelector,
-        on_message: Callable[[channel.ToSentinel | channel.ToService], None],
+        on_message: Callable[[channel.ToSentinel | channel.ToDaemon], None],
         on_connect: Callable[[], None],
         previous: int = -1,
     ) -> None:
@@ -52,7 +52,7 @@ class ServiceConnection:
         self._connection: socket.socket | None = None
         self._lines = channel.Lines()
         self._unsent = b""
-        self._waiting: dict[type, channel.ToService] = {}
+        self._waiting: dict[type, channel.ToDaemon] = {}
         listen(path, selector, self._accept)
         if previous >= 0:
             self._use(socket.socket(fileno=previous))
@@ -111,7 +111,7 @@ class ServiceConnection:
         for message in messages:
             self._on_message(message)
 
-    def send(self, message: channel.ToService) -> None:
+    def send(self, message: channel.ToDaemon) -> None:
         """Send a message to the daemon. If it is not reading, only the latest message of each type stays queued."""
         if self._connection is None:
             return

@@ -75,7 +75,7 @@ class ApiListeners:
         tls = tls_paths.in_directory(context.file_paths.pki)
         console = await in_thread(_load_console, context)
         own_socket = console[1] if console is not None else None
-        _log_problems(await self._server.start(api, context.file_paths.service_socket, tcp, tls, own_socket))
+        _log_problems(await self._server.start(api, context.file_paths.daemon_socket, tcp, tls, own_socket))
         self._own_addresses, self._console_proxy = addresses, console[0] if console is not None else None
         self.listening.set()
         await self._open_console(addresses, "node")
@@ -188,7 +188,7 @@ def _load_console(context: NodeContext) -> tuple[ConsoleProxy, ConsoleSocket] | 
         return None
     paths, (user_id, _) = context.file_paths, console_ids()
     proxy = ConsoleProxy(paths.console_socket, user_id, lambda: context.send_to_sentinel(RunConsole()))
-    return proxy, ConsoleSocket(paths.console_service_socket, user_id)
+    return proxy, ConsoleSocket(paths.console_daemon_socket, user_id)
 
 
 def _load_forwarder() -> type[Forwarder]:

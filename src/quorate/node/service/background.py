@@ -24,7 +24,7 @@ from quorate.node.log_size import keep_logs_short
 from quorate.node.quorum.quorum_resource import QuorumResourceTask
 from quorate.node.service.api_context import ApiContext
 from quorate.node.service.api_listeners import ApiListeners
-from quorate.node.service.decisions.loop import ServiceDecisions
+from quorate.node.service.decisions.loop import DaemonDecisions
 from quorate.node.service.hosts import HostConnections
 from quorate.node.service.own_eviction import OwnEviction
 from quorate.node.service.peers import PeerEndpoints
@@ -71,7 +71,7 @@ class BackgroundTasks:
         context: NodeContext,
         *,
         run_loop: RunLoop,
-        decisions: ServiceDecisions,
+        decisions: DaemonDecisions,
         hosts: HostConnections,
         peers: PeerEndpoints,
         api: ApiContext,

@@ -18,7 +18,7 @@ from quorate.model.resources.agents import is_agent
 from quorate.model.resources.copies import copy_id, copy_node, stored_id
 from quorate.model.resources.dependency import alternatives, providers
 from quorate.model.resources.workload import ResourceSpec
-from quorate.node.service.decisions.loop import ServiceDecisions
+from quorate.node.service.decisions.loop import DaemonDecisions
 from quorate.node.service.decisions.outputs import SHARED
 from quorate.node.service.host_connection import HostConnection, RelatedNames
 
@@ -28,7 +28,7 @@ class HostNotices:
 
     def __init__(
         self,
-        loop: ServiceDecisions,
+        loop: DaemonDecisions,
         connections: Callable[[], Iterable[HostConnection]],
         connection: Callable[[str], HostConnection],
     ) -> None:

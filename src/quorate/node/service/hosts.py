@@ -29,7 +29,7 @@ from quorate.model.base import replace
 from quorate.model.resources.copies import copy_id, stored_id
 from quorate.model.resources.replication import ALONE, Setting
 from quorate.model.resources.workload import STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
-from quorate.node.service.decisions.loop import ServiceDecisions
+from quorate.node.service.decisions.loop import DaemonDecisions
 from quorate.node.service.decisions.outputs import SHARED, ReplicaOrder, host_of
 from quorate.node.service.host_connection import HostConnection, Logged
 from quorate.node.service.host_notices import HostNotices
@@ -57,7 +57,7 @@ class HostConnections:
     def __init__(
         self,
         directory: Path,
-        loop: ServiceDecisions,
+        loop: DaemonDecisions,
         changed: Callable[[], None],
         send_to_sentinel: Callable[[channel.ToSentinel], None],
         logged: Logged,

@@ -13,7 +13,7 @@ from quorate.node.config.identity import Replica
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import LocalMember
 from quorate.node.log import log
-from quorate.node.service.decisions.loop import ServiceDecisions
+from quorate.node.service.decisions.loop import DaemonDecisions
 from quorate.node.service.heartbeat_intervals import HeartbeatIntervals
 from quorate.node.service.hosts import HostConnections
 from quorate.node.service.own_eviction import OwnEviction
@@ -38,7 +38,7 @@ class Reactions(LocalValue):
 
     context: NodeContext
     run_loop: RunLoop
-    decisions: ServiceDecisions
+    decisions: DaemonDecisions
     member: LocalMember
     hosts: HostConnections
     shutdown: Shutdown

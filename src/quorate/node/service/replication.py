@@ -19,7 +19,7 @@ from quorate.model.records import Absent, Put, Snapshot, WatchBatch, Write
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.service.decisions.loop import ServiceDecisions
+from quorate.node.service.decisions.loop import DaemonDecisions
 from quorate.ports.store import Compacted, StoreError, StoreUnavailable
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
@@ -39,7 +39,7 @@ Listener = Callable[[WatchBatch | None], None]
 class Replication:
     """Keeps this node's cache up to date, and calls the `listeners` in order after each change."""
 
-    def __init__(self, context: NodeContext, decisions: ServiceDecisions, listeners: tuple[Listener, ...]) -> None:
+    def __init__(self, context: NodeContext, decisions: DaemonDecisions, listeners: tuple[Listener, ...]) -> None:
         self._context = context
         self._decisions = decisions
         self._listeners = listeners

@@ -16,7 +16,7 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.service.decision_log import DecisionLog
-from quorate.node.service.decisions.loop import QUIET_STEP_S, ServiceDecisions
+from quorate.node.service.decisions.loop import QUIET_STEP_S, DaemonDecisions
 from quorate.node.service.decisions.outputs import (
     Decided,
     HostCommand,
@@ -38,7 +38,7 @@ from quorate.wire import sentinel_channel as channel
 class RunLoop:
     """Runs the daemon's decisions step by step. Only `end` may be called before `start`."""
 
-    def __init__(self, context: NodeContext, decisions: ServiceDecisions, decision_log: DecisionLog) -> None:
+    def __init__(self, context: NodeContext, decisions: DaemonDecisions, decision_log: DecisionLog) -> None:
         self._context = context
         self._decisions = decisions
         self._log = decision_log

@@ -16,7 +16,7 @@ from quorate.model.base import LocalValue, replace
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member_health import MemberHealthTask
 from quorate.node.log import log
-from quorate.node.service.decisions.loop import ServiceDecisions
+from quorate.node.service.decisions.loop import DaemonDecisions
 from quorate.node.service.hosts import HostConnections
 from quorate.node.service.peers import PeerEndpoints
 from quorate.node.service.run_loop import RunLoop
@@ -42,7 +42,7 @@ class SentinelConnection:
         """Send a message to the sentinel, without waiting until the sentinel has read it."""
         self._writer.write(channel.encode(message))
 
-    async def messages(self) -> AsyncIterator[tuple[channel.ToService, bool]]:
+    async def messages(self) -> AsyncIterator[tuple[channel.ToDaemon, bool]]:
         """Yield each message and whether it is the newest received, until the connection closes. Raises BadLine."""
         lines = channel.Lines()
         while data := await self._reader.read(1 << 16):
@@ -67,7 +67,7 @@ class SentinelMessages(LocalValue):
 
     context: NodeContext
     run_loop: RunLoop
-    decisions: ServiceDecisions
+    decisions: DaemonDecisions
     peers: PeerEndpoints
     hosts: HostConnections
     shutdown: Shutdown

@@ -31,7 +31,7 @@ from quorate.node.service.api_context import ApiContext
 from quorate.node.service.api_listeners import ApiListeners
 from quorate.node.service.background import BackgroundTasks
 from quorate.node.service.decision_log import DecisionLog
-from quorate.node.service.decisions.loop import ServiceDecisions
+from quorate.node.service.decisions.loop import DaemonDecisions
 from quorate.node.service.heartbeat_intervals import HeartbeatIntervals
 from quorate.node.service.hosts import HostConnections
 from quorate.node.service.link_wait import LinkWait
@@ -48,13 +48,13 @@ from quorate.node.service.shutdown import Shutdown
 from quorate.runtime.clock import boot_time_s
 
 
-class Service:
+class Daemon:
     """Creates and runs all components of this node's daemon."""
 
     def __init__(self, file_paths: FilePaths) -> None:
         """Create all components. Raises Refused if the node's settings or files are invalid."""
         self.context = context = load_context(file_paths)
-        self.decisions = decisions = ServiceDecisions(
+        self.decisions = decisions = DaemonDecisions(
             context.membership,
             view=context.view,
             wall_s=context.wall_time_s,
@@ -211,7 +211,7 @@ def main() -> int:
     file_paths = FilePaths.from_environment()
     logging.getLogger().addHandler(LibraryLog(log))
     try:
-        service = Service(file_paths)
+        daemon = Daemon(file_paths)
     except Refused as refused:
         for problem in refused.problems:
             log.warning(
@@ -222,7 +222,7 @@ def main() -> int:
     sys.setswitchinterval(0.0002)
     gc.freeze()  # later garbage collections check only newer objects, so they are quick
     with contextlib.suppress(asyncio.CancelledError):
-        asyncio.run(service.run())
+        asyncio.run(daemon.run())
     return 0
 
 

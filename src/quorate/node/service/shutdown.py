@@ -17,7 +17,7 @@ from quorate.model.base import encode, replace
 from quorate.model.records import Put, guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.service.decisions.loop import ServiceDecisions
+from quorate.node.service.decisions.loop import DaemonDecisions
 from quorate.node.service.run_loop import RunLoop
 from quorate.ports.store import StoreError
 
@@ -41,7 +41,7 @@ class Shutdown:
         self,
         context: NodeContext,
         run_loop: RunLoop,
-        decisions: ServiceDecisions,
+        decisions: DaemonDecisions,
         hand_overs: tuple[Callable[[], Awaitable[None]], ...] = (),
     ) -> None:
         """`hand_overs` are awaited in order, after all groups have stopped here and before the node leaves."""

@@ -25,7 +25,7 @@ from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.quorum.member_log import MemberLog
 from quorate.model.records import Committed, KeyValue, Position, Snapshot
 from quorate.model.resources.workload import NO_FLAGS, GroupSpec, ResourceFlags, ResourceState
-from quorate.node.service.decisions.loop import ServiceDecisions
+from quorate.node.service.decisions.loop import DaemonDecisions
 from quorate.runtime.overriding import override
 from simulator.member_disk import MemberDisk
 
@@ -172,7 +172,7 @@ class ResignsToSilentNode(Handover):
 # -------------------------------------------------------------------- groups
 
 
-class WritesUnguarded(ServiceDecisions):
+class WritesUnguarded(DaemonDecisions):
     """Broken rule: the writes of a coordinator have no guards, not even its epoch."""
 
     @override
@@ -183,7 +183,7 @@ class WritesUnguarded(ServiceDecisions):
         super()._ask(request)
 
 
-class IgnoresRequiredProof(ServiceDecisions):
+class IgnoresRequiredProof(DaemonDecisions):
     """Broken rule: a group starts on another node without the proof that it requires."""
 
     @override
@@ -197,7 +197,7 @@ def _without_proof(item: KeyValue) -> KeyValue:
     return replace(item, value=encode(changed(decode(item.value, GroupSpec), required_proof="lease")))
 
 
-class ReportsHalfTimeout(ServiceDecisions):
+class ReportsHalfTimeout(DaemonDecisions):
     """Broken rule: a node reports only half of its watchdog's time-out."""
 
     @override
@@ -205,7 +205,7 @@ class ReportsHalfTimeout(ServiceDecisions):
         super().report(dataclasses.replace(report, watchdog_s=report.watchdog_s / 2))
 
 
-class ForgetsStoppingCopies(ServiceDecisions):
+class ForgetsStoppingCopies(DaemonDecisions):
     """Broken rule: the coordinator does not count a copy any more as soon as it has told it to stop."""
 
     @override
@@ -221,7 +221,7 @@ class ForgetsStoppingCopies(ServiceDecisions):
             view.copies = real
 
 
-class IgnoresFailedStop(ServiceDecisions):
+class IgnoresFailedStop(DaemonDecisions):
     """Broken rule: a resource that does not stop counts as stopped."""
 
     @override
@@ -289,7 +289,7 @@ class TakesHeardForWorking(Patience):
         return iter(())
 
 
-class ForgetsWaitingGroups(ServiceDecisions):
+class ForgetsWaitingGroups(DaemonDecisions):
     """Decides about a group that waits only when a record changes, and not when its time has come."""
 
     @override

@@ -34,18 +34,18 @@ from quorate.model.resources.workload import (
     ResourceStatus,
 )
 from quorate.node.service.decisions.group_owner import TRANSIENT_STATUS_DELAY_S
-from quorate.node.service.decisions.loop import ServiceDecisions
+from quorate.node.service.decisions.loop import DaemonDecisions
 from quorate.node.service.decisions.outputs import HostCommand, Output, ReplicaOrder, StoreRequest
 
 
-def new_service(wall_s: Callable[[], float] = lambda: 0.0) -> ServiceDecisions:
+def new_service(wall_s: Callable[[], float] = lambda: 0.0) -> DaemonDecisions:
     """Return the loop of a service of node 2 that has just started."""
-    return ServiceDecisions(
+    return DaemonDecisions(
         Membership(2, FAST, boot_id="b", new_incarnation=lambda: "2.b", now=0.0), wall_s=wall_s, now=0.0
     )
 
 
-def owner_of_a_group(wall_s: Callable[[], float] = lambda: 0.0) -> ServiceDecisions:
+def owner_of_a_group(wall_s: Callable[[], float] = lambda: 0.0) -> DaemonDecisions:
     """Return the loop of node 2, which is up with a valid lease and owns group g. Node 1 is the coordinator."""
     loop = new_service(wall_s)
     loop.hosts_ready = True
@@ -76,7 +76,7 @@ def statuses_in(outputs: Iterable[Output]) -> list[CommitRequest]:
     ]
 
 
-def statuses(loop: ServiceDecisions) -> CommitRequest:
+def statuses(loop: DaemonDecisions) -> CommitRequest:
     """Return the request to write facts, which the loop makes after a passing state has lasted long enough."""
     loop.step(1.0)
     assert not statuses_in(loop.take())

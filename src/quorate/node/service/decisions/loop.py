@@ -1,6 +1,6 @@
 """Make all decisions of the daemon: take inputs, and return orders, requests and commands as outputs.
 
-`ServiceDecisions` combines `core.authority.membership` with the coordinator's and the owner's work on groups. It uses
+`DaemonDecisions` combines `core.authority.membership` with the coordinator's and the owner's work on groups. It uses
 no asyncio, sockets or processes. `node.service` runs it with asyncio, and the simulator runs it step by step. Both
 execute the outputs and feed back the outcomes of requests. Most inputs are only stored; `step` then checks everything
 that has changed.
@@ -47,7 +47,7 @@ PATIENCE: Final = (1, 1, 2, 4)
 An election loses at most the first two attempts. After that the store is slow, and each attempt makes it slower."""
 
 
-class ServiceDecisions:
+class DaemonDecisions:
     """Makes the daemon's decisions.
 
     Pass inputs, call `step`, then `take` the outputs and wait until `deadline`. After a report from the sentinel, a
