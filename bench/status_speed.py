@@ -32,7 +32,7 @@ class _Node:
     view: ClusterView
     node: int = 1
 
-    def replica_age_s(self) -> float:
+    def cache_age_s(self) -> float:
         return 0.0
 
     def store_problems(self) -> tuple[Problem, ...]:

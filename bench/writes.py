@@ -30,7 +30,7 @@ from quorate.lab import backends
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario, prefer_own_programs
-from quorate.node.config.identity import load_identity, load_replica
+from quorate.node.config.identity import load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.store_client import tls_context
 from quorate.schema.changes import PropertyChange
@@ -91,7 +91,7 @@ def on_node(count: int) -> None:
     paths = FilePaths.from_environment()
     identity = load_identity(paths)
     assert identity is not None
-    own = next(spec for spec in load_replica(paths, identity).nodes if spec.node == identity.node)
+    own = next(spec for spec in load_saved_cluster(paths, identity).nodes if spec.node == identity.node)
     etcd = http.client.HTTPSConnection(urlsplit(own.client_url).netloc, context=tls_context(paths.pki))
     api = LocalConnection(paths.daemon_socket)
     changes = ({"description": f"change {number}"} for number in itertools.count())

@@ -14,7 +14,7 @@ from servers.etcd_members import running_members
 
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.store import EtcdStore
-from quorate.control.execution.executor import wait_for_replica
+from quorate.control.execution.executor import wait_for_cache
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.messages import Heard, Peer
 from quorate.model.nodes import NodeSpec
@@ -144,7 +144,7 @@ async def test_working_member_is_asked_less_often_while_nothing_changes(world: N
             async def is_asked() -> bool:
                 """Check once. Each answer of the member, except the first one, causes a message to the sentinel."""
                 context.sent.clear()
-                context.replica_updated_at = boot_time_s() + 3600.0  # the watch works, however slow this test is
+                context.cache_updated_at = boot_time_s() + 3600.0  # the watch works, however slow this test is
                 await watch.check()
                 return bool(context.sent)
 
@@ -153,7 +153,7 @@ async def test_working_member_is_asked_less_often_while_nothing_changes(world: N
             clock[0] += QUIET_INTERVAL_S
             assert [await is_asked() for _ in range(2)] == [True, False]
             revision = (await world.store.commit([], [Put("unused", b"")])).position.revision
-            await wait_for_replica(world, revision)
+            await wait_for_cache(world, revision)
             assert [await is_asked() for _ in range(3)] == [True, True, False], "the others learn the new position"
             context.report = dataclasses.replace(REPORT, silent=(Peer(3, "3.a"),))
             assert await is_asked()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import count, pairwise
 
 from quorate.core.alerts import GONE_S, HOLD_S, MAX_TRIES, START_HOLD_S, AlertWatch, due_messages, with_result
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
 from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.base import replace
@@ -25,10 +25,10 @@ class Cluster:
     def __init__(self, *receivers: AlertReceiver) -> None:
         self.view, self.watch, self._ids = ClusterView(), AlertWatch(), count()
         for receiver in receivers or (AlertReceiver(name="Ops", way="mail", target="ops@example.org"),):
-            self.view.alert_receivers[receiver.name.casefold()] = Known(receiver, 1)
+            self.view.alert_receivers[receiver.name.casefold()] = Versioned(receiver, 1)
 
     def record(self, alert: Alert) -> None:
-        self.view.alerts[alert.id] = Known(alert, 1)
+        self.view.alerts[alert.id] = Versioned(alert, 1)
 
     def at(self, now_s: float, *problems: Problem) -> list[Alert]:
         found = self.watch.update(self.view, problems, now_s, lambda: str(next(self._ids)))
@@ -99,7 +99,7 @@ def test_incident_is_told_once_and_only_if_it_is_newer_than_its_receiver() -> No
     incident = Incident(
         id="7", cause="node_lost", nodes=(1,), sentence="n1 failed", began_s=400.0, duration_ms=9, groups=(lost,)
     )
-    cluster.view.incidents["7"] = Known(incident, 1)
+    cluster.view.incidents["7"] = Versioned(incident, 1)
     (alert,) = cluster.at(600.0)
     assert (alert.id, alert.severity, alert.what) == ("incident-7", "error", "n1 failed")
     assert "quorate incident show 7" in alert.next_step
@@ -111,7 +111,7 @@ def test_incident_is_told_once_and_only_if_it_is_newer_than_its_receiver() -> No
 def test_lost_node_gives_one_message_at_the_beginning_and_one_at_the_end() -> None:
     incidents = AlertReceiver(name="incidents", way="mail", target="a@b", kinds=("incident",))
     cluster = Cluster(incidents, AlertReceiver(name="all", way="mail", target="a@b"))
-    cluster.view.nodes[1] = Known(NodeSpec(node=1, name="n1"), 1)
+    cluster.view.nodes[1] = Versioned(NodeSpec(node=1, name="n1"), 1)
     down, fragile = (
         replace(problem("node_not_up", Severity.WARNING), where="node.n1"),
         problem("store_no_further_loss", Severity.WARNING),
@@ -119,7 +119,7 @@ def test_lost_node_gives_one_message_at_the_beginning_and_one_at_the_end() -> No
     incident = Incident(
         id="7", cause="node_lost", nodes=(1,), sentence="n1 failed; web moved", began_s=1.0, duration_ms=9
     )
-    cluster.view.incidents["7"] = Known(incident, 1)
+    cluster.view.incidents["7"] = Versioned(incident, 1)
     assert cluster.at(3.0, down, fragile)[0].consequences == ("web moved", fragile.what)
     assert sorted(cluster.told(3.0)) == [("all", "began"), ("incidents", "began")]
     assert [alert.kind for alert in cluster.at(99.0, down, fragile)] == [fragile.code]
@@ -134,8 +134,8 @@ def test_failure_that_a_drill_has_caused_is_told_as_a_drill() -> None:
     cluster = Cluster()
     for own, node in (("7", 1), ("8", 2)):
         incident = Incident(id=own, cause="node_lost", nodes=(node,), sentence="it failed", began_s=50.0, duration_ms=9)
-        cluster.view.incidents[own] = Known(incident, 1)
-    cluster.view.drills["d"] = Known(
+        cluster.view.incidents[own] = Versioned(incident, 1)
+    cluster.view.drills["d"] = Versioned(
         Drill(id="d", kind="kill", node=2, requested_s=49.0, began_s=49.0, ended_s=70.0), 1
     )
     assert [alert.what for alert in cluster.at(60.0)] == ["it failed", "drill: it failed"]

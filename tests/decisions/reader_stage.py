@@ -112,11 +112,11 @@ class ReaderStage(GroupStage):
     def view(self) -> ClusterView:
         return self.cluster.view
 
-    def replica_age_s(self) -> float:
+    def cache_age_s(self) -> float:
         return self.cluster.now - self._cut_off_s if self._cut_off_s else 0.02
 
     def store_problems(self) -> tuple[Problem, ...]:
-        return tuple(filter(None, [silence_problem(self.replica_age_s(), lease_over=True)]))
+        return tuple(filter(None, [silence_problem(self.cache_age_s(), lease_over=True)]))
 
     def votes_waiting(self) -> str:
         return ""

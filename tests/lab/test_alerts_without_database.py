@@ -39,13 +39,13 @@ import asyncio, contextlib, sys
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.model.records import Delete, Put
-from quorate.node.config.identity import load_identity, load_replica
+from quorate.node.config.identity import load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.store_client import tls_context
 from quorate.ports.store import StoreAlarm
 async def main():
     paths = FilePaths.from_environment()
-    urls = [spec.client_url for spec in load_replica(paths, load_identity(paths)).nodes]
+    urls = [spec.client_url for spec in load_saved_cluster(paths, load_identity(paths)).nodes]
     async with EtcdClient(urls, tls=tls_context(paths.pki)) as client:
         store = EtcdStore(client)
         if sys.argv[1] == "fill":

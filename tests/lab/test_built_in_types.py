@@ -14,7 +14,7 @@ from real_nodes.made_labs import machine_alone, namespaced
 from quorate.lab.plan import DIRECTORY_ENVIRONMENT
 from quorate.lab.scenario import PROGRAM
 from quorate.lab.type_check.on_machine import run_trial_on
-from quorate.lab.type_check.replicas import ADDRESS, GROUP, Clients, ReplicaTrial, create_group, let_fail
+from quorate.lab.type_check.replicas import ADDRESS, GROUP, Clients, FaultInjector, create_group, let_fail
 from quorate.resources import find_manifest
 from quorate.runtime.overriding import override
 
@@ -64,7 +64,7 @@ def test_replicated_type_passes_the_kit_with_each_kind_of_failure(
     assert len(json.loads(done.stdout)["checks"]) >= 8
 
 
-class PreparedTrial(ReplicaTrial):
+class PreparedTrial(FaultInjector):
     """Prepares the machines before each failure, because they forget their system folders when they lose power."""
 
     case: Case

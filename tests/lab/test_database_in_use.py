@@ -18,7 +18,7 @@ from servers.postgresql_programs import programs_of
 from quorate.lab import backends
 from quorate.lab.plan import CLIENT, CLIENT_NETWORK, SHARED_POINT
 from quorate.lab.scenario import Scenario
-from quorate.lab.type_check.replicas import ADDRESS, ClientCommands, Clients, ReplicaTrial, let_fail
+from quorate.lab.type_check.replicas import ADDRESS, ClientCommands, Clients, FaultInjector, let_fail
 
 pytestmark = [
     pytest.mark.root,
@@ -87,7 +87,7 @@ def test_database_in_use_loses_no_commit_and_neither_does_its_archive(scenario: 
     )
     scenario.cli(1, "cluster", "set", "cluster_group_wait_delay_s=0")
     run_long(lab, "add", "db", "--postgresql", "--address", f"{ADDRESS}/24", *properties)
-    trial = ReplicaTrial(scenario, "db", random.Random(seed))
+    trial = FaultInjector(scenario, "db", random.Random(seed))
     trial.wait_for_replicas()
     for statement in STATEMENTS:
         shell(scenario, CLIENT, f'{PSQL} -h {ADDRESS} -c "{statement}"')

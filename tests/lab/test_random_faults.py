@@ -41,7 +41,7 @@ from quorate.lab.power_switch import AGENT, AGENT_PROGRAM, power_switch
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import WEB_SERVER, Scenario, is_web_server
 from quorate.lab.shared_disks import SharedDisks, path
-from quorate.lab.type_check.replicas import ReplicaTrial
+from quorate.lab.type_check.replicas import FaultInjector
 from quorate.model.base import decode, encode
 from quorate.runtime.clock import boot_time_s
 from quorate.schema.objects import ClusterStatus
@@ -478,5 +478,5 @@ def test_mixed_groups_keep_one_owner_and_all_data_under_random_faults(machines: 
         quorate_output(machines.lab, 1, "fence", "delete", "switch")
         run_rounds(machines, choose, FAULTS - FAULTS // 2)
         machines.say(f"{FAULTS} faults; commands of the status: {dict(machines.commands)}")
-        ReplicaTrial(Scenario(machines.lab, print), "replicas", choose).wait_for_replicas()
+        FaultInjector(Scenario(machines.lab, print), "replicas", choose).wait_for_replicas()
     check_restore(machines.lab, GROUPS[-1], backup)

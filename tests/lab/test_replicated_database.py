@@ -22,7 +22,7 @@ from servers.postgresql_programs import PROGRAMS
 from quorate.lab import backends
 from quorate.lab.plan import LabError
 from quorate.lab.scenario import Scenario, group_processes
-from quorate.lab.type_check.replicas import ClientCommands, Clients, ReplicaTrial, let_fail
+from quorate.lab.type_check.replicas import ClientCommands, Clients, FaultInjector, let_fail
 from quorate.model.base import decode, encode, replace
 from quorate.resource_host.lifecycle.state_machine import STEADY_S
 from quorate.schema.objects import ReplicationView
@@ -61,7 +61,7 @@ def scenario(three_machines: Cluster) -> Iterator[Scenario]:
 
 @pytest.mark.shows("postgresql")
 def test_no_acknowledged_commit_is_lost_when_the_primary_moves_or_loses_power(scenario: Scenario) -> None:
-    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial = FaultInjector(scenario, "db", random.Random(1))
     for wrong, message in (
         (replace(COMMANDS, write="echo no such table >&2; false"), "--write does not work: no such table"),
         (replace(COMMANDS, write="true", read="true"), "--read does not work: it does not print the number"),
@@ -86,7 +86,7 @@ def test_new_primary_goes_on_alone_if_no_replica_can_follow_it(scenario: Scenari
     def filter_packets(rules: str) -> None:
         backends.run(scenario.lab.backend, scenario.lab.machine(target), ("nft", rules)).check_returncode()
 
-    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial = FaultInjector(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
     rule = f"ip daddr != {ADDRESS} tcp dport 5432 reject with tcp reset"
     filter_packets(f"table ip test {{ chain input {{ type filter hook input priority 0; {rule}; }}; }}")
@@ -112,7 +112,7 @@ def answer_of(scenario: Scenario, node: object, statement: str) -> str:
 
 @variant
 def test_primary_and_replicas_keep_their_processes_during_a_silence(scenario: Scenario) -> None:
-    trial, lab = ReplicaTrial(scenario, "db", random.Random(1)), scenario.lab
+    trial, lab = FaultInjector(scenario, "db", random.Random(1)), scenario.lab
     trial.wait_for_replicas()
     previous = primary_of(scenario)
     servers = [
@@ -130,7 +130,7 @@ def test_primary_and_replicas_keep_their_processes_during_a_silence(scenario: Sc
 
 @pytest.mark.soak
 def test_primary_stays_on_its_node_although_five_queries_are_killed(scenario: Scenario) -> None:
-    ReplicaTrial(scenario, "db", random.Random(1)).wait_for_replicas()
+    FaultInjector(scenario, "db", random.Random(1)).wait_for_replicas()
     previous = primary_of(scenario)
     kill = f"SELECT pg_sleep({STEADY_S + 1}); COPY (SELECT) TO PROGRAM 'kill -9 \\$PPID'"
     for _ in range(5):
@@ -144,7 +144,7 @@ def test_primary_stays_on_its_node_although_five_queries_are_killed(scenario: Sc
 @pytest.mark.soak
 def test_client_with_a_list_of_hosts_passes_a_frozen_primary(scenario: Scenario) -> None:
     """The kernel accepts a connection for the frozen server, which then says nothing."""
-    trial, lab = ReplicaTrial(scenario, "db", random.Random(1)), scenario.lab
+    trial, lab = FaultInjector(scenario, "db", random.Random(1)), scenario.lab
     trial.wait_for_replicas()
     previous = lab.machine(str(primary_of(scenario)))
     (server,) = group_processes(lab, previous, lambda line: line.partition(b"\0")[0].endswith(b"/bin/postgres"))
@@ -164,7 +164,7 @@ def test_client_with_a_list_of_hosts_passes_a_frozen_primary(scenario: Scenario)
 
 @variant
 def test_group_leaves_an_owner_whose_data_were_replaced_by_an_older_copy(scenario: Scenario) -> None:
-    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial = FaultInjector(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
     previous = primary_of(scenario)
     scenario.cli(1, "group", "stop", "db", "--wait")
@@ -181,7 +181,7 @@ def test_group_leaves_an_owner_whose_data_were_replaced_by_an_older_copy(scenari
 
 @variant
 def test_primary_runs_on_during_an_upgrade_of_its_node_and_can_move_afterwards(scenario: Scenario) -> None:
-    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial = FaultInjector(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
     previous, question = str(primary_of(scenario)), "SELECT pg_postmaster_start_time()"
     began = answer_of(scenario, previous, question)
@@ -198,7 +198,7 @@ def test_primary_runs_on_during_an_upgrade_of_its_node_and_can_move_afterwards(s
 
 @pytest.mark.soak
 def test_replicas_get_a_new_authority_with_the_keys_of_the_cluster(scenario: Scenario) -> None:
-    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial = FaultInjector(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
     primary, question = primary_of(scenario), "SELECT issuer_dn FROM pg_stat_replication JOIN pg_stat_ssl USING (pid)"
     (previous,) = set(answer_of(scenario, primary, question).splitlines())
@@ -216,7 +216,7 @@ def test_replicas_get_a_new_authority_with_the_keys_of_the_cluster(scenario: Sce
 
 @pytest.mark.soak
 def test_replica_that_was_promoted_by_hand_follows_again(scenario: Scenario) -> None:
-    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial = FaultInjector(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
     node = "node2" if primary_of(scenario) != "node2" else "node3"
     began = answer_of(scenario, node, "SELECT pg_postmaster_start_time()").strip()
@@ -238,7 +238,7 @@ def pending_of(scenario: Scenario) -> list[list[str]]:
 
 @pytest.mark.soak
 def test_commit_in_strict_mode_never_has_only_one_copy(scenario: Scenario) -> None:
-    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial = FaultInjector(scenario, "db", random.Random(1))
 
     def change(*values: str) -> None:
         scenario.cli(1, "resource", "set", "postgres", *values)
@@ -280,7 +280,7 @@ def test_commit_in_strict_mode_never_has_only_one_copy(scenario: Scenario) -> No
 
 @pytest.mark.soak
 def test_move_goes_back_if_the_group_fails_after_the_promotion(scenario: Scenario) -> None:
-    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial = FaultInjector(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
     previous = primary_of(scenario)
     target = "node2" if previous != "node2" else "node3"
@@ -301,7 +301,7 @@ def test_move_goes_back_if_the_group_fails_after_the_promotion(scenario: Scenari
 
 @variant
 def test_settings_change_and_all_replicas_restart_while_clients_write(scenario: Scenario) -> None:
-    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial = FaultInjector(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
     with pytest.raises(LabError, match=r"cannot use these properties on node1, node2 and node3: .*16mb"):
         scenario.cli(1, "resource", "set", "postgres", "settings=work_mem=16mb")
@@ -322,7 +322,7 @@ def test_settings_change_and_all_replicas_restart_while_clients_write(scenario: 
 @variant
 def test_replicas_follow_the_data_of_pg_upgrade_and_the_way_back(scenario: Scenario) -> None:
     """`pg_upgrade` also works within one version. The soak goes from 15 to 17."""
-    trial = ReplicaTrial(scenario, "db", random.Random(1))
+    trial = FaultInjector(scenario, "db", random.Random(1))
     trial.wait_for_replicas()
     node, question = str(primary_of(scenario)), "SELECT system_identifier FROM pg_control_system(), kept"
     answer_of(scenario, node, "CREATE TABLE kept AS SELECT 1")
@@ -341,7 +341,7 @@ def test_replicas_follow_the_data_of_pg_upgrade_and_the_way_back(scenario: Scena
 
 @pytest.mark.soak
 def test_tablespace_works_on_all_replicas_and_in_a_new_copy(scenario: Scenario) -> None:
-    trial, directory = ReplicaTrial(scenario, "db", random.Random(1)), f"{DISK}/disk/space"
+    trial, directory = FaultInjector(scenario, "db", random.Random(1)), f"{DISK}/disk/space"
     trial.wait_for_replicas()
     primary = primary_of(scenario)
     first, second = (node for node in ("node1", "node2", "node3") if node != primary)
@@ -383,7 +383,7 @@ def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone
         shell("node1", f"mkdir -p {DISK} && mount -t tmpfs -o size=128m,mode=755 disk {DISK}")
         scenario.cli(1, *create)
         scenario.cli(1, "group", "start", "db", "--wait")
-        trial = ReplicaTrial(scenario, "db", random.Random(1))
+        trial = FaultInjector(scenario, "db", random.Random(1))
         with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
             trial.wait_for_replicas()
             shell("node1", f"cat /dev/zero > {DISK}/other")
@@ -427,7 +427,7 @@ def test_group_leaves_a_disk_that_hangs(tmp_path: Path) -> None:
         shell_on(scenario, 1, f"mkdir -p {DISK} && mount {device} {DISK}")
         options = ("access=host all all all trust", f"data_folder={DISK}/data", "disk_timeout_ms=12s")
         scenario.cli(1, "add", "db", "--postgresql", "--address", f"{ADDRESS}/24", "--preferred", "node1", *options)
-        trial = ReplicaTrial(scenario, "db", random.Random(1))
+        trial = FaultInjector(scenario, "db", random.Random(1))
         trial.wait_for_replicas()
         scenario.cli(1, "resource", "set", "db/server", "settings=work_mem=7MB")  # this must not forbid the failover
         with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from quorate.model.secret import resource_binding
-from quorate.resource_host.known_secrets import KnownSecrets
+from quorate.resource_host.known_secrets import SecretRegistry
 
 
 def test_secret_of_a_copy_is_hidden_under_the_id_that_its_type_knows() -> None:
-    known = KnownSecrets()
+    known = SecretRegistry()
     known.add("r@2", "password", ["nobody guesses this"])
     for own in ("r", "r@2"):
         assert "guesses" not in known.mask_of(own).hide("it is nobody guesses this")

@@ -29,11 +29,11 @@ class Look:
         loop = self.world.nodes[self.node].service.loop
         return loop.view if loop is not None else ClusterView()
 
-    def replica_age_s(self) -> float:
+    def cache_age_s(self) -> float:
         return 0.0 if self.world.store.reached_by(self.node) else SILENT_S
 
     def store_problems(self) -> tuple[Problem, ...]:
-        if self.world.nodes[self.node].disk.runs or not self.replica_age_s():
+        if self.world.nodes[self.node].disk.runs or not self.cache_age_s():
             return ()
         return (older_problem(f"node{self.node}", "its disk is older"),)
 

@@ -216,7 +216,7 @@ def _worker_for(route: Route, caller: Caller, context: EventContext) -> Worker:
 
 def _mark_outdated(context: EventContext, response: Response) -> Response:
     """Add a header with the age of the cache if this node cannot reach the cluster database."""
-    if (age_s := context.replica_age_s()) >= SILENT_S:
+    if (age_s := context.cache_age_s()) >= SILENT_S:
         response.headers["quorate-outdated-s"] = f"{age_s:.0f}"
     return response
 

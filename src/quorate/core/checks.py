@@ -5,7 +5,7 @@ A label is a hard constraint. A check only ranks the nodes, so it can never leav
 
 from __future__ import annotations
 
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
 from quorate.model.checks import CheckReport
 from quorate.model.resources.workload import GroupSpec, Reason
@@ -19,7 +19,7 @@ def missing_label(view: ClusterView, labels: tuple[str, ...], node: int) -> Reas
     return None if lacking is None else Reason(code="label_missing", node=node, subject=lacking)
 
 
-def check_report(view: ClusterView, check: str, node: int) -> Known[CheckReport] | None:
+def check_report(view: ClusterView, check: str, node: int) -> Versioned[CheckReport] | None:
     """Return the check result of a node that is up; None without one for its current incarnation and settings."""
     spec, member = view.checks.get(check.casefold()), view.authority.members.get(node)
     known = view.check_reports.get(check.casefold(), {}).get(node)
@@ -28,7 +28,7 @@ def check_report(view: ClusterView, check: str, node: int) -> Known[CheckReport]
     return known if (member.record.state, member.record.incarnation) == ("up", known.record.incarnation) else None
 
 
-def failed_reports(view: ClusterView, group: GroupSpec, node: int) -> dict[str, Known[CheckReport]]:
+def failed_reports(view: ClusterView, group: GroupSpec, node: int) -> dict[str, Versioned[CheckReport]]:
     """Return the results of those checks of the group that have failed on the node, by check."""
     found = ((check, check_report(view, check, node)) for check in group.needs_checks)
     return {check: known for check, known in found if known is not None and known.record.state == "failed"}

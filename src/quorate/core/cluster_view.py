@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Final, TypeVar
 
-from quorate.core.authority.authority_view import AuthorityView, Known
+from quorate.core.authority.authority_view import AuthorityView, Versioned
 from quorate.core.occupancy import Occupancy, share_of
 from quorate.model import keys
 from quorate.model.alerts import Alert, AlertReceiver
@@ -69,17 +69,17 @@ class _Record(LocalValue):
     value: bytes | None
     revision: int
 
-    def raw(self) -> Known[bytes] | None:
-        return None if self.value is None else Known(self.value, self.revision)
+    def raw(self) -> Versioned[bytes] | None:
+        return None if self.value is None else Versioned(self.value, self.revision)
 
-    def read(self, kind: type[V]) -> Known[V] | None:
-        return None if self.value is None else Known(decode(self.value, kind, self.key), self.revision)
+    def read(self, kind: type[V]) -> Versioned[V] | None:
+        return None if self.value is None else Versioned(decode(self.value, kind, self.key), self.revision)
 
-    def put(self, table: dict[T, Known[V]], at: T, kind: type[V]) -> None:
+    def put(self, table: dict[T, Versioned[V]], at: T, kind: type[V]) -> None:
         if self.value is None:
             table.pop(at, None)
         else:
-            table[at] = Known(decode(self.value, kind, self.key), self.revision)
+            table[at] = Versioned(decode(self.value, kind, self.key), self.revision)
 
 
 _NESTED: Final = frozenset({keys.SPEC, "intent/"})
@@ -130,46 +130,46 @@ class ClusterView:
 
     def __init__(self) -> None:
         self.authority = AuthorityView(frozenset())
-        self.cluster: Known[ClusterSpec] | None = None
-        self.cluster_intent: Known[ClusterIntent] | None = None
-        self.formed: Known[FormingRecord] | None = None
-        self.nodes: dict[int, Known[NodeSpec]] = {}
-        self.evicted: dict[int, Known[EvictedNode]] = {}
-        self.software: dict[int, Known[Software]] = {}
-        self.node_failures: dict[int, Known[NodeFailures]] = {}
-        self.watchdogs: dict[int, Known[WatchdogStatus]] = {}
-        self.lapses: dict[int, Known[LapsesStatus]] = {}
-        self.units: dict[int, Known[UnitsStatus]] = {}
+        self.cluster: Versioned[ClusterSpec] | None = None
+        self.cluster_intent: Versioned[ClusterIntent] | None = None
+        self.formed: Versioned[FormingRecord] | None = None
+        self.nodes: dict[int, Versioned[NodeSpec]] = {}
+        self.evicted: dict[int, Versioned[EvictedNode]] = {}
+        self.software: dict[int, Versioned[Software]] = {}
+        self.node_failures: dict[int, Versioned[NodeFailures]] = {}
+        self.watchdogs: dict[int, Versioned[WatchdogStatus]] = {}
+        self.lapses: dict[int, Versioned[LapsesStatus]] = {}
+        self.units: dict[int, Versioned[UnitsStatus]] = {}
         """What each node reports about the systemd units of resources."""
-        self.servers: dict[int, Known[ServersStatus]] = {}
-        self.types: dict[int, Known[TypesStatus]] = {}
+        self.servers: dict[int, Versioned[ServersStatus]] = {}
+        self.types: dict[int, Versioned[TypesStatus]] = {}
         """The resource types that each node cannot use."""
-        self.registered_types: dict[str, Known[RegisteredType]] = {}
-        self.incidents: dict[str, Known[Incident]] = {}
-        self.planned_moves: dict[int, Known[PlannedMoves]] = {}
+        self.registered_types: dict[str, Versioned[RegisteredType]] = {}
+        self.incidents: dict[str, Versioned[Incident]] = {}
+        self.planned_moves: dict[int, Versioned[PlannedMoves]] = {}
         """The outcomes of requested moves, by the revision of the request."""
-        self.drills: dict[str, Known[Drill]] = {}
-        self.users: dict[str, Known[UserCertificate]] = {}
+        self.drills: dict[str, Versioned[Drill]] = {}
+        self.users: dict[str, Versioned[UserCertificate]] = {}
         """The certificates of users, by the hash of the public key."""
-        self.passwords: dict[str, Known[Password]] = {}
-        self.sessions: dict[str, Known[SignedIn]] = {}
-        self.sign_in_links: dict[str, Known[SignInLink]] = {}
-        self.alert_receivers: dict[str, Known[AlertReceiver]] = {}
+        self.passwords: dict[str, Versioned[Password]] = {}
+        self.sessions: dict[str, Versioned[SignedIn]] = {}
+        self.sign_in_links: dict[str, Versioned[SignInLink]] = {}
+        self.alert_receivers: dict[str, Versioned[AlertReceiver]] = {}
         """The receivers of alerts, by name in lower case."""
-        self.alerts: dict[str, Known[Alert]] = {}
-        self.checks: dict[str, Known[CheckSpec]] = {}
+        self.alerts: dict[str, Versioned[Alert]] = {}
+        self.checks: dict[str, Versioned[CheckSpec]] = {}
         """The checks, by name in lower case."""
-        self.check_reports: dict[str, dict[int, Known[CheckReport]]] = {}
+        self.check_reports: dict[str, dict[int, Versioned[CheckReport]]] = {}
         """Each node's last result of a check, by check and node. `core.checks` decides which are still valid."""
-        self.fence_devices: dict[str, Known[FenceDevice]] = {}
-        self.fence_histories: dict[int, Known[FenceHistory]] = {}
-        self.fault_domains: Known[FaultDomainTree] | None = None
-        self.node_intents: dict[int, Known[NodeIntent]] = {}
-        self.groups: dict[str, Known[GroupSpec]] = {}
+        self.fence_devices: dict[str, Versioned[FenceDevice]] = {}
+        self.fence_histories: dict[int, Versioned[FenceHistory]] = {}
+        self.fault_domains: Versioned[FaultDomainTree] | None = None
+        self.node_intents: dict[int, Versioned[NodeIntent]] = {}
+        self.groups: dict[str, Versioned[GroupSpec]] = {}
         """All groups, and the clone instances that have an assignment. Likewise `intents`, `resources`,
         `resources_of`."""
-        self.stored_groups: dict[str, Known[GroupSpec]] = {}
-        self.stored_resources: dict[str, Known[ResourceSpec]] = {}
+        self.stored_groups: dict[str, Versioned[GroupSpec]] = {}
+        self.stored_resources: dict[str, Versioned[ResourceSpec]] = {}
         """The groups and resources as configured, without clone instances."""
         self.copies: dict[str, dict[int, str]] = {}
         """For each cloned group: the ids of its instances that have an assignment, by node."""
@@ -177,37 +177,37 @@ class ClusterView:
         """The cloned groups, by lowercase name."""
         self.needing: dict[str, GroupSpec] = {}
         """The stored groups that need an instance of a cloned group on their node."""
-        self.sets: dict[str, Known[GroupSetSpec]] = {}
-        self.intents: dict[str, Known[GroupIntent]] = {}
-        self.resources: dict[str, Known[ResourceSpec]] = {}
+        self.sets: dict[str, Versioned[GroupSetSpec]] = {}
+        self.intents: dict[str, Versioned[GroupIntent]] = {}
+        self.resources: dict[str, Versioned[ResourceSpec]] = {}
         self.resources_of: dict[str, dict[str, ResourceSpec]] = {}
         self._name_counts: dict[str, int] = {}
         """How many resources have each name, in lower case."""
-        self.assignments: dict[str, Known[Assignment]] = {}
-        self.last_assigned: Known[bytes] | None = None
-        self.last_specified: Known[bytes] | None = None
-        self.facts: dict[tuple[int, str], Known[GroupStatus]] = {}
-        self._statuses_of: dict[str, dict[int, Known[GroupStatus]]] = {}
+        self.assignments: dict[str, Versioned[Assignment]] = {}
+        self.last_assigned: Versioned[bytes] | None = None
+        self.last_specified: Versioned[bytes] | None = None
+        self.facts: dict[tuple[int, str], Versioned[GroupStatus]] = {}
+        self._statuses_of: dict[str, dict[int, Versioned[GroupStatus]]] = {}
         """The same statuses indexed by group, because few of a cluster's many nodes report on any one group."""
         self.occupancy = Occupancy()
-        self.backup: Known[BackupStatus] | None = None
-        self.checkpoints: dict[tuple[str, str], Known[CheckpointState]] = {}
+        self.backup: Versioned[BackupStatus] | None = None
+        self.checkpoints: dict[tuple[str, str], Versioned[CheckpointState]] = {}
         """The states of checkpoints, by resource and checkpoint."""
-        self.replication: dict[str, Known[ReplicationRecord]] = {}
+        self.replication: dict[str, Versioned[ReplicationRecord]] = {}
         """The replication record of each replicated resource: what is certain about its replicas."""
-        self.replicas: dict[str, dict[int, Known[ReplicaStatus]]] = {}
+        self.replicas: dict[str, dict[int, Versioned[ReplicaStatus]]] = {}
         """What each node reports about its replica, by resource and node."""
-        self.quorum: Known[QuorumSpec] | None = None
-        self.forced: Known[ForcedQuorum] | None = None
-        self.quorum_statuses: dict[int, Known[QuorumStatus]] = {}
-        self.networks: dict[str, Known[NetworkSpec]] = {}
-        self.adapters: dict[int, Known[AdaptersStatus]] = {}
-        self.store_members: dict[int, Known[MemberStatus]] = {}
-        self.key_change: Known[KeyChange] | None = None
-        self.cluster_certificate: Known[ClusterCertificate] | None = None
-        self.key_statuses: dict[int, Known[KeyStatus]] = {}
+        self.quorum: Versioned[QuorumSpec] | None = None
+        self.forced: Versioned[ForcedQuorum] | None = None
+        self.quorum_statuses: dict[int, Versioned[QuorumStatus]] = {}
+        self.networks: dict[str, Versioned[NetworkSpec]] = {}
+        self.adapters: dict[int, Versioned[AdaptersStatus]] = {}
+        self.store_members: dict[int, Versioned[MemberStatus]] = {}
+        self.key_change: Versioned[KeyChange] | None = None
+        self.cluster_certificate: Versioned[ClusterCertificate] | None = None
+        self.key_statuses: dict[int, Versioned[KeyStatus]] = {}
         """What each node reports about its keys, by node; `QUORUM_VOTER` stands for a witness host."""
-        self.witnesses: dict[str, Known[EnrolledWitness]] = {}
+        self.witnesses: dict[str, Versioned[EnrolledWitness]] = {}
         self.unadmitted_members: frozenset[int] = frozenset()
         """Nodes that are not admitted, but whose etcd members work. The owner of this view sets them."""
         self.blocked_pairs: frozenset[tuple[int, int]] = frozenset()
@@ -235,7 +235,7 @@ class ClusterView:
         """Stands in for the revisions of all deleted keys: a change up to this revision is a duplicate."""
 
     @property
-    def paths(self) -> Mapping[int, Known[PathsStatus]]:
+    def paths(self) -> Mapping[int, Versioned[PathsStatus]]:
         """For each node: which peers it hears on which network, as it last wrote to the store."""
         return self.authority.paths
 
@@ -301,7 +301,7 @@ class ClusterView:
             self._adopt(key, value, revision)
 
     def _adopt(self, key: str, value: bytes | None, revision: int) -> None:
-        if revision <= self._revisions.get(key, self._complete_revision) or not key.startswith(keys.REPLICA):
+        if revision <= self._revisions.get(key, self._complete_revision) or not key.startswith(keys.CACHED):
             return
         self._revisions[key] = revision
         try:
@@ -409,7 +409,7 @@ class ClusterView:
             if (copy := copies.get(node)) is not None:
                 self._make_copy(copy)
 
-    def _store_group(self, group: str, known: Known[GroupSpec] | None) -> None:
+    def _store_group(self, group: str, known: Versioned[GroupSpec] | None) -> None:
         if (previous := self.stored_groups.get(group)) is not None and previous.record.has_copies:
             self.copied = {name: spec for name, spec in self.copied.items() if spec.id != group}
             self.touched.update(self.needing)
@@ -451,14 +451,14 @@ class ClusterView:
             self.groups.pop(copy, None)
         else:
             name = self.nodes[node].record.name if node in self.nodes else str(node)
-            self.groups[copy] = Known(group_of_copy(stored.record, node, name), stored.revision)
+            self.groups[copy] = Versioned(group_of_copy(stored.record, node, name), stored.revision)
             if (intent := self.intents.get(stored.record.id)) is not None:
                 wanted = intent_of_copy(intent.record, node) if stored.record.has_copies else GroupIntent()
-                self.intents[copy] = Known(wanted, intent.revision)
+                self.intents[copy] = Versioned(wanted, intent.revision)
             members = self.resources_of[copy] = {}
             for spec in filter(may_be_copied, self.resources_of.get(stored.record.id, {}).values()):
                 made = members[copy_id(spec.id, node)] = resource_of_copy(spec, node)
-                self.resources[made.id] = Known(made, self.resources[spec.id].revision)
+                self.resources[made.id] = Versioned(made, self.resources[spec.id].revision)
         self._count_group(copy)
         self.touched.add(copy)
 
@@ -527,7 +527,7 @@ class ClusterView:
         """Return the status of a node's etcd member from its current incarnation, or None."""
         return self._current_status(self.store_members, node)
 
-    def _current_status(self, table: dict[int, Known[F]], node: int) -> F | None:
+    def _current_status(self, table: dict[int, Versioned[F]], node: int) -> F | None:
         """Return a node's status; None if the node is not up, or has not reported in its current incarnation."""
         known, member = table.get(node), self.authority.up().get(node)
         if known is None or member is None or known.record.incarnation != member.record.incarnation:
@@ -650,7 +650,7 @@ class ClusterView:
         is_ambiguous = self._name_counts.get(folded, 0) > is_counted or AT in spec.id
         return self.full_name(spec) if is_ambiguous else spec.name
 
-    def find(self, table: dict[str, Known[N]], name: str) -> N | None:
+    def find(self, table: dict[str, Versioned[N]], name: str) -> N | None:
         """Return the object in `table` with this name, compared case-insensitively (I-13)."""
         folded = name.casefold()
         return next((known.record for known in table.values() if known.record.name.casefold() == folded), None)

@@ -46,7 +46,7 @@ class Step(NamedTuple):
     action: str
 
 
-def are_known(drafts: Drafts, members: Members, constraint: Element, ids: list[str]) -> bool:
+def check_imported(drafts: Drafts, members: Members, constraint: Element, ids: list[str]) -> bool:
     """Return True if all ids in a constraint were imported. Otherwise report the constraint."""
     missing = ", ".join(quoted(own) for own in ids if own not in members)
     if missing:
@@ -105,7 +105,7 @@ def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> t
         (constraint.take("with-rsc"), constraint.take("with-rsc-role")),
         (constraint.take("rsc"), constraint.take("rsc-role")),
     ]
-    if not are_known(drafts, members, constraint, [own for own, _ in roles]):
+    if not check_imported(drafts, members, constraint, [own for own, _ in roles]):
         return None
     if not sets and members[roles[0][0]].copied and roles[0][1] in PRIMARY_ROLES:
         roles[0] = roles[0][0], ""  # Pacemaker ignores this role for a non-promotable clone
@@ -174,7 +174,7 @@ def add_orders(drafts: Drafts, members: Members, section: Element) -> None:
 
 def _add_order(drafts: Drafts, members: Members, constraint: Element) -> None:
     report, sets, steps = drafts.report, constraint.all("resource_set"), _steps(constraint)
-    if not are_known(drafts, members, constraint, [own for step in steps for own in step.ids]):
+    if not check_imported(drafts, members, constraint, [own for step in steps for own in step.ids]):
         return None
     # Old files have a score instead of a kind.
     by_score = {"0": "Optional", "INFINITY": "Mandatory"}

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from quorate.importers.cib_tree import Element
 from quorate.importers.cib_values import ALWAYS, read_score
 from quorate.importers.drafts import DraftGroup, Drafts
-from quorate.importers.pacemaker_constraints import Member, Members, are_known, leave_out
+from quorate.importers.pacemaker_constraints import Member, Members, check_imported, leave_out
 from quorate.importers.pacemaker_rules import NodeAttributes
 from quorate.model.problems import warning
 
@@ -41,7 +41,7 @@ def add_locations(
                 drafts.report.unneeded(constraint)
             else:
                 leave_out(drafts, constraint, "a ban on calling a fence device")
-        elif are_known(drafts, members, constraint, [own]):
+        elif check_imported(drafts, members, constraint, [own]):
             _add_location(drafts, constraint, members[own], attributes)
     for group in drafts.groups.values():
         # Pacemaker starts nothing on a node whose scores add up to less than 0.

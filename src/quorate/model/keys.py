@@ -123,7 +123,7 @@ LAST_COORDINATOR = "last-coordinator"
 """When a coordinator was last active."""
 
 
-REPLICA = (
+CACHED = (
     SCHEMA,
     COORDINATOR,
     MEMBER,

@@ -21,10 +21,10 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import networks_without_heartbeats, timings_of
 from quorate.model.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
-from quorate.node.config.identity import Identity, Replica
+from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
-from quorate.node.replica_file import ReplicaFile
+from quorate.node.replica_file import SavedClusterFile
 from quorate.ports.store import Store
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import Supervisor
@@ -48,7 +48,7 @@ class NodeContext:
         file_paths: FilePaths,
         settings: Settings,
         identity: Identity,
-        replica: Replica,
+        saved_cluster: SavedCluster,
         membership: Membership,
         view: ClusterView,
         etcd_client: EtcdClient,
@@ -61,9 +61,9 @@ class NodeContext:
         self.settings = settings
         self.identity = identity
         self.node = identity.node
-        self.replica = replica
+        self.saved_cluster = saved_cluster
         """The cluster's nodes, users and settings as last saved. The daemon uses them until it has read the store."""
-        self.replica_file = ReplicaFile(file_paths, replica)
+        self.saved_cluster_file = SavedClusterFile(file_paths, saved_cluster)
         self.supervisor = Supervisor()
         """Receives the errors of all non-essential tasks."""
         self.membership = membership
@@ -73,12 +73,12 @@ class NodeContext:
         self.measurements = measurements
         self.prevents_quorum = prevents_quorum
         """True if this node may join an active cluster, but never forms a cluster."""
-        self.timings = timings_of(replica.cluster)
+        self.timings = timings_of(saved_cluster.cluster)
         self.report: Report | None = None
         """The latest report of the sentinel. None if the sentinel has not reported yet."""
         self.processes: dict[str, int] = {}
         """The PIDs of this node's processes by name, as the sentinel last reported them. Empty before its report."""
-        self.replica_updated_at = 0.0
+        self.cache_updated_at = 0.0
         """When the store last reported a change, in seconds since boot. 0 before the first read."""
         self.store_members: tuple[Member, ...] = ()
         """The etcd members, as etcd last listed them."""
@@ -98,11 +98,11 @@ class NodeContext:
 
     def nodes(self) -> tuple[NodeSpec, ...]:
         """Return the specs of all nodes. Fall back to the saved ones until the store has been read."""
-        return tuple(known.record for known in self.view.nodes.values()) or self.replica.nodes
+        return tuple(known.record for known in self.view.nodes.values()) or self.saved_cluster.nodes
 
     def own_spec(self) -> NodeSpec:
         """Return this node's spec. Fall back to the saved one until the store has been read."""
-        return next(spec for spec in (*self.nodes(), *self.replica.nodes) if spec.node == self.node)
+        return next(spec for spec in (*self.nodes(), *self.saved_cluster.nodes) if spec.node == self.node)
 
     def member_url_of(self, node: int) -> str:
         """Return the client URL of a node's etcd member."""
@@ -120,17 +120,17 @@ class NodeContext:
     @property
     def quorum_spec(self) -> QuorumSpec:
         """The quorum configuration, or the saved one until the store has been read."""
-        return self.view.quorum_spec if self.replica_updated_at else self.replica.quorum
+        return self.view.quorum_spec if self.cache_updated_at else self.saved_cluster.quorum
 
     @property
     def known_epoch(self) -> int:
         """An epoch on the newest timeline that this node knows. Available before the store has been read."""
-        return max(self.view.authority.epoch, self.replica.epoch)
+        return max(self.view.authority.epoch, self.saved_cluster.epoch)
 
     def quiet_networks(self) -> tuple[str, ...]:
         """Return the names of the networks on which the nodes send no heartbeats."""
         view = self.view
-        return networks_without_heartbeats(view) if view.nodes else self.replica.networks_without_heartbeats
+        return networks_without_heartbeats(view) if view.nodes else self.saved_cluster.networks_without_heartbeats
 
     @property
     def installed_etcd(self) -> str:
@@ -145,9 +145,9 @@ class NodeContext:
         """Return True if the store lists this incarnation of the node as up."""
         return self.membership.is_up(self.view.authority)
 
-    def replica_age_s(self) -> float:
+    def cache_age_s(self) -> float:
         """Return the seconds since the store last reported a change, or else since the daemon started."""
-        return boot_time_s() - (self.replica_updated_at or self._began)
+        return boot_time_s() - (self.cache_updated_at or self._began)
 
     def heard(self) -> tuple[Heard, ...]:
         """Return what the sentinel last heard from each other node."""

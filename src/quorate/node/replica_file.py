@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import asyncio
 
-from quorate.node.config.identity import Replica, save_replica
+from quorate.node.config.identity import SavedCluster, save_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.log import log
 from quorate.runtime.threads import in_thread
 
 
-class ReplicaFile:
+class SavedClusterFile:
     """Saves the latest nodes, users and settings in a thread: all nodes get a change together, and none may stall."""
 
-    def __init__(self, file_paths: FilePaths, saved: Replica) -> None:
+    def __init__(self, file_paths: FilePaths, saved: SavedCluster) -> None:
         self._file_paths = file_paths
         self.saved = saved
         """The content that is on disk."""
@@ -22,9 +22,9 @@ class ReplicaFile:
         self._settled = asyncio.Event()
         self._settled.set()
 
-    def update(self, replica: Replica) -> None:
+    def update(self, content: SavedCluster) -> None:
         """Queue new content for `run` to write."""
-        self._newest = replica
+        self._newest = content
         self._settled.clear()
         self._changed.set()
 
@@ -36,11 +36,11 @@ class ReplicaFile:
         """Write each change. Never returns."""
         while True:
             self._changed.clear()
-            replica = self._newest
+            content = self._newest
             try:
-                if replica != self.saved:
-                    await in_thread(save_replica, self._file_paths, replica)
-                    self.saved = replica
+                if content != self.saved:
+                    await in_thread(save_cluster, self._file_paths, content)
+                    self.saved = content
             except OSError as problem:  # the next start reads the last saved content
                 log.warning("node list", detail=f"the copy of the node list cannot be written: {problem}")
             finally:

@@ -31,7 +31,7 @@ DETAIL_LIMIT: Final = 2000
 _NOTHING: Final = SecretMask()
 
 
-class KnownSecrets:
+class SecretRegistry:
     """The secrets of the resources of one resource host."""
 
     def __init__(self) -> None:
@@ -107,7 +107,7 @@ class KnownSecrets:
 
 
 class _HidingLog(io.RawIOBase):
-    def __init__(self, secrets: KnownSecrets) -> None:
+    def __init__(self, secrets: SecretRegistry) -> None:
         self._secrets = secrets
 
     @override

@@ -42,7 +42,7 @@ from quorate.resource_host.facilities.reservations import HostedReservations
 from quorate.resource_host.facilities.start_notes import AgentAction, StartNotes
 from quorate.resource_host.facilities.stored_values import HostedValues
 from quorate.resource_host.facilities.units import HostedUnits
-from quorate.resource_host.known_secrets import KnownSecrets
+from quorate.resource_host.known_secrets import SecretRegistry
 from quorate.resource_host.leftovers import Leftovers
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.calls import CallTable
@@ -85,7 +85,7 @@ class Runner:
             count_pauses(lambda: lease.read().suspended_s - before_s)
         self._paused_s = 0.0
         self.calls = CallTable()
-        self.known_secrets = KnownSecrets()
+        self.known_secrets = SecretRegistry()
         self._instances: dict[str, Instance] = {}
         self._ends: dict[str, tuple[Callable[[], Awaitable[None]], ...]] = {}
         """The cleanup functions of each resource, in order. Programs come first, because they use file systems and

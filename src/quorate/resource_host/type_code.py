@@ -17,7 +17,7 @@ from quorate.runtime.overriding import override
 Result = TypeVar("Result")
 
 UNMASKED_LIMIT: Final = 100_000
-"""The maximum length of a text that the host keeps. `KnownSecrets` truncates it further after masking it."""
+"""The maximum length of a text that the host keeps. `SecretRegistry` truncates it further after masking it."""
 
 
 class WouldEndHost(Exception):

@@ -71,31 +71,31 @@ def read_zone(name: str) -> tzinfo:
         return UTC
 
 
-def closed_until_s(known: JobRuns) -> float:
+def closed_until_s(history: JobRuns) -> float:
     """Return the wall-clock time up to which no run may start, because the run history no longer covers it."""
-    return max(known.since_s, min(run.due_s for run in known.runs) if len(known.runs) >= MAX_RUNS else 0.0)
+    return max(history.since_s, min(run.due_s for run in history.runs) if len(history.runs) >= MAX_RUNS else 0.0)
 
 
 def next_run(
-    schedule: str, zone: tzinfo, known: JobRuns, now_s: float, *, repeats: bool, max_late_s: float
+    schedule: str, zone: tzinfo, history: JobRuns, now_s: float, *, repeats: bool, max_late_s: float
 ) -> NextRun | None:
     """Return the next run of an idle job, or None if the schedule never fires again.
 
     An interrupted run is repeated only if `repeats` is True. A missed run starts late, but at most `max_late_s` after
     its scheduled time.
     """
-    last = known.runs[-1] if known.runs else None
+    last = history.runs[-1] if history.runs else None
     if last is not None and repeats and not last.result:
-        attempts = sum(1 for run in known.runs if run.due_s == last.due_s)
+        attempts = sum(1 for run in history.runs if run.due_s == last.due_s)
         if attempts < MAX_ATTEMPTS:
             return NextRun(last.due_s, now_s, "repeated", last.local_time)
     schedule = _fields(schedule)
-    closed_s, has_fixed_hours = closed_until_s(known), not schedule.split()[-4].startswith("*")
+    closed_s, has_fixed_hours = closed_until_s(history), not schedule.split()[-4].startswith("*")
 
     def run_at(due_s: float) -> NextRun | None:
         """Return the run for a scheduled time, or None if it must not start."""
         local = f"{datetime.fromtimestamp(due_s, zone):%Y-%m-%d %H:%M:%S}" if has_fixed_hours else ""
-        has_begun = any(run.due_s == due_s or (local and run.local_time == local) for run in known.runs)
+        has_begun = any(run.due_s == due_s or (local and run.local_time == local) for run in history.runs)
         if has_begun or due_s <= closed_s or now_s - due_s > max(max_late_s, LATE_AFTER_S):
             return None
         return NextRun(due_s, max(due_s, now_s), "scheduled" if now_s - due_s <= LATE_AFTER_S else "late", local)

@@ -178,9 +178,9 @@ class ScheduledJob(ResourceType):
 
     async def _follow_schedule(self, settings: Settings) -> None:
         """Start each run at its time, until the resource stops."""
-        known, was_behind = await self._read(settings), False
+        history, was_behind = await self._read(settings), False
         while not self._stopping:
-            now_s, closed_s = _now_s(), closed_until_s(known)
+            now_s, closed_s = _now_s(), closed_until_s(history)
             is_behind = now_s < closed_s - BEHIND_S
             if is_behind and not was_behind:
                 self.context.report_failure("embedded", _behind_words(closed_s))
@@ -190,7 +190,7 @@ class ScheduledJob(ResourceType):
             found = next_run(
                 settings.schedule,
                 read_zone(settings.time_zone),
-                known,
+                history,
                 now_s,
                 repeats=settings.after_failure == "repeat",
                 max_late_s=settings.late_limit_s,
@@ -199,14 +199,14 @@ class ScheduledJob(ResourceType):
             if found is None or wait_s > 0:
                 await asyncio.sleep(min(wait_s, LONGEST_SLEEP_S))
                 continue
-            known = await self._run(settings, known, found)
+            history = await self._run(settings, history, found)
 
-    async def _run(self, settings: Settings, known: JobRuns, due: NextRun) -> JobRuns:
+    async def _run(self, settings: Settings, history: JobRuns, due: NextRun) -> JobRuns:
         """Record a run, execute it, and record its result. Return the updated history."""
         run = JobRun(
             due_s=due.due_s, local_time=due.local_time, cause=due.cause, node=self.context.node, began_s=_now_s()
         )
-        begun = replace(known, runs=(*known.runs, run)[-MAX_RUNS:])
+        begun = replace(history, runs=(*history.runs, run)[-MAX_RUNS:])
         await self._write(begun)  # from now on, no other node starts this run
         program = Program(
             arguments=tuple(shlex.split(settings.command_line)),
@@ -226,9 +226,9 @@ class ScheduledJob(ResourceType):
         else:
             self.context.report_failure("embedded", f"the last run has failed: {result}")
         self.context.log(f"a run has finished after {ended.ended_s - run.began_s:.1f} s: {result}")
-        known = replace(begun, runs=(*begun.runs[:-1], ended))
-        await self._write(known)
-        return known
+        history = replace(begun, runs=(*begun.runs[:-1], ended))
+        await self._write(history)
+        return history
 
     async def _read(self, settings: Settings) -> JobRuns:
         """Return the run history. A new schedule applies from now on, so its past times are not caught up."""
@@ -240,15 +240,15 @@ class ScheduledJob(ResourceType):
                 await self._wait_for_database(problem)
                 continue
             try:
-                known = decode(stored, JobRuns, key) if stored is not None else None
+                history = decode(stored, JobRuns, key) if stored is not None else None
             except Damaged as problem:
                 self.context.log(f"the record of the runs is damaged and begins anew: {problem}", level="warning")
-                known = None
+                history = None
             followed = JobRuns(since_s=_now_s(), schedule=settings.schedule, time_zone=settings.time_zone)
-            if known is None or (known.schedule, known.time_zone) != (settings.schedule, settings.time_zone):
-                known = replace(followed, runs=known.runs if known is not None else ())
-                await self._write(known)
-            return known
+            if history is None or (history.schedule, history.time_zone) != (settings.schedule, settings.time_zone):
+                history = replace(followed, runs=history.runs if history is not None else ())
+                await self._write(history)
+            return history
 
     async def _write(self, runs: JobRuns) -> None:
         while True:

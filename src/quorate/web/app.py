@@ -185,7 +185,7 @@ class Console:
             try:
                 return await page(request, session)
             except NotDone as problem:
-                if problem.status == 403 and not await self._signing_in.is_known(session):
+                if problem.status == 403 and not await self._signing_in.is_valid_session(session):
                     return await self._signing_in.ask(request)
                 return self._screen.render("refused.html", problem.status, problems=problem.problems)
 

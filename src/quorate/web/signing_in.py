@@ -44,14 +44,14 @@ class SigningIn:
 
     async def continue_in(self, request: Request, session: str) -> Response:
         """Handle a form from a previous session. The user has signed in again, perhaps in another window."""
-        if not same_origin(request) or not await self.is_known(session):
+        if not same_origin(request) or not await self.is_valid_session(session):
             return self._screen.render("refused.html", 403, problems=())
         return self._continue(session, request.url.path, await _typed(request), 403)
 
     def _continue(self, session: str, back: str, typed: dict[str, str], status: int = 200) -> Response:
         return self._screen.render("continue.html", status, back=back, typed=typed, own_text=csrf_token(session))
 
-    async def is_known(self, session: str) -> bool:
+    async def is_valid_session(self, session: str) -> bool:
         """Return False if the daemon no longer accepts this session."""
         try:
             await self._daemon.read(session, "/v1/me", WhoAmI)
@@ -81,7 +81,7 @@ class SigningIn:
             {name.removeprefix(TYPED): value for name, value in form.items() if name.startswith(TYPED)},
         )
         own = session_of(request)
-        if form.get("elsewhere") and _is_own_path(back) and own and await self.is_known(own):
+        if form.get("elsewhere") and _is_own_path(back) and own and await self.is_valid_session(own):
             return self._continue(own, back, typed)
         try:
             answer = await self._daemon.sign_in(SignInRequest(source=_address_of(request), only_look=False, **given))

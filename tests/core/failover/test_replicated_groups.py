@@ -15,7 +15,7 @@ from quorate.control.groups.group import group_online
 from quorate.control.local_time import decision_time_at
 from quorate.control.nodes.confirm_off import confirm_off
 from quorate.core.authority import purposes
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import Answered, CommitRequest
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.remedies import steps_to_accept_group
@@ -328,7 +328,7 @@ def test_replicas_are_not_complete_while_changes_can_be_on_the_primary_alone() -
     ((resource, known),) = cluster.view.replication.items()
     earlier = replace(known.record.durability[-1], setting=Setting())
     record = replace(known.record, durability=(earlier, *known.record.durability))
-    cluster.view.replication[resource] = Known(record, known.revision)
+    cluster.view.replication[resource] = Versioned(record, known.revision)
     assert roles(cluster)[1:] == ("primary", "catching_up", "catching_up")
 
 

@@ -6,7 +6,7 @@ import pytest
 from in_memory.small_views import Cluster
 from in_memory.task_context import REPORT
 
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import StepContext
 from quorate.core.authority.timings import PROFILES
 from quorate.core.incidents.open_incident import EACH_GROUP_UP_TO
@@ -323,7 +323,7 @@ def test_late_retry_that_fails_is_no_new_incident() -> None:
     place = (seen.cluster.view.assignments["g"].record.owner, "g")
     known = seen.cluster.view.facts[place]
     failed = {own: ResourceStatus(state="failed", retries=1) for own in known.record.resources}
-    seen.cluster.view.facts[place] = Known(
+    seen.cluster.view.facts[place] = Versioned(
         replace(known.record, resources=failed, gives_up=GIVES_UP), known.revision + 1
     )
     seen.see(32.0, [keys.status_group(*place)])
@@ -345,7 +345,7 @@ def test_groups_that_fail_in_one_transaction_are_separate_incidents() -> None:
         seen.cluster.status(group, states="failed", gives_up=GIVES_UP)
     both = max(known.revision for known in seen.cluster.view.facts.values())
     for place, known in seen.cluster.view.facts.items():
-        seen.cluster.view.facts[place] = Known(known.record, both)
+        seen.cluster.view.facts[place] = Versioned(known.record, both)
     changed = [keys.status_group(2, group) for group in seen.groups]
     seen.see(1.0, changed)
     seen.see(1.0 + STAYS_S, [])

@@ -25,7 +25,7 @@ from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumSpec, QuorumStatus
 from quorate.model.quorum.light_witness import BOTH, next_record
 from quorate.model.quorum.member_log import MemberLog
-from quorate.node.config.identity import Identity, Replica
+from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.voters import _nodes_losing_vote
 from quorate.node.service.peers import PeerEndpoints
@@ -184,8 +184,8 @@ def check_is_accepted(root: Path, state: State, node: int, without: tuple[str, .
     data_file(paths.store / f"node-{node}").touch()
     paths.identity.write_bytes(encode(Identity(cluster_id="c", cluster_name="c", node=node, name=f"n{node}")))
     cluster = ClusterSpec(name="c", id="c")
-    paths.replica.write_bytes(
-        encode(Replica(cluster_id="c", cluster=cluster, nodes=state.specs(known), quorum=state.quorum))
+    paths.saved_cluster.write_bytes(
+        encode(SavedCluster(cluster_id="c", cluster=cluster, nodes=state.specs(known), quorum=state.quorum))
     )
     assert (plan_forcing(paths, without).seed is None) == (node in known)
 

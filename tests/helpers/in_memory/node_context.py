@@ -14,7 +14,7 @@ from quorate.model.base import Value, encode
 from quorate.model.membership import MemberRecord
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.records import Change, Position
-from quorate.node.config.identity import Identity, Replica
+from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.context import NodeContext
@@ -29,7 +29,7 @@ class SmallNode:
     """Node 1 of cluster alpha. `know` changes its replica as the watch would."""
 
     def __init__(self, root: Path) -> None:
-        replica = Replica(cluster_id=CLUSTER.id, cluster=CLUSTER, nodes=(NodeSpec(node=1, name="n1"),))
+        replica = SavedCluster(cluster_id=CLUSTER.id, cluster=CLUSTER, nodes=(NodeSpec(node=1, name="n1"),))
         self.decisions = DaemonDecisions(
             Membership(1, timings_of(CLUSTER), boot_id="b", new_incarnation=lambda: "1.a", now=0.0),
             wall_s=lambda: 0.0,

@@ -121,7 +121,7 @@ class NodeInMemory:
     def leads(self) -> bool:
         return self.is_coordinator
 
-    def replica_age_s(self) -> float:
+    def cache_age_s(self) -> float:
         return self.age_s
 
     def store_problems(self) -> tuple[Problem, ...]:

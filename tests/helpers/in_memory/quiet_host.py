@@ -9,7 +9,7 @@ from quorate.adapters import sealing
 from quorate.ports.secret_keys import SecretKeys
 from quorate.resource_host.facilities.of_resource import Facilities
 from quorate.resource_host.facilities.start_notes import StartNotes
-from quorate.resource_host.known_secrets import KnownSecrets
+from quorate.resource_host.known_secrets import SecretRegistry
 from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.lifecycle.instance import Instance, ResourceHost
 from quorate.resource_host.outages import Outages
@@ -34,7 +34,7 @@ class QuietHost(ResourceHost):
     def __init__(self, secret_keys: SecretKeys | None = None) -> None:
         self.calls = CallTable()
         self.outages = Outages()
-        self.known_secrets = KnownSecrets()
+        self.known_secrets = SecretRegistry()
         self.secret_keys = secret_keys or sealing.read_keyring_text("")
         self.processes = MemoryProcesses(World())
         self.reports: list[State] = []

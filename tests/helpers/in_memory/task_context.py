@@ -15,7 +15,7 @@ from quorate.core.authority.messages import Heard, Report
 from quorate.core.authority.timings import FAST
 from quorate.core.cluster_view import ClusterView
 from quorate.model.nodes import ClusterSpec, NodeSpec
-from quorate.node.config.identity import Identity, Replica
+from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.context import NodeContext
@@ -49,7 +49,7 @@ class GivenContext(NodeContext):
             FilePaths(root),
             settings or Settings(),
             Identity(cluster_id=cluster_id, cluster_name="test", node=node, name=f"node{node}"),
-            Replica(cluster_id=cluster_id, cluster=cluster, nodes=tuple(nodes)),
+            SavedCluster(cluster_id=cluster_id, cluster=cluster, nodes=tuple(nodes)),
             Membership(node, FAST, boot_id="b", new_incarnation=lambda: f"{node}.a", now=0.0),
             view or ClusterView(),
             etcd_client or EtcdClient(()),

@@ -7,7 +7,7 @@ import random
 
 from quorate.lab import backends
 from quorate.lab.scenario import Scenario
-from quorate.lab.type_check.replicas import ReplicaTrial
+from quorate.lab.type_check.replicas import FaultInjector
 
 PARENT = "/var/lib/quorate/database"
 DATA = f"{PARENT}/data"
@@ -33,7 +33,7 @@ def owner(scenario: Scenario) -> str:
 
 def check_rows(scenario: Scenario, rows: str, backups: int = 0) -> None:
     """Wait until all replicas count and have these rows, and until there are so many backups."""
-    ReplicaTrial(scenario, "db", random.Random(1)).wait_for_replicas()
+    FaultInjector(scenario, "db", random.Random(1)).wait_for_replicas()
     scenario.until(f"all have {rows}", lambda: all(sql(scenario, node, ROWS) == rows for node in NODES), 120)
     words = ("postgresql", "backup", "--list", "db", "--json")
     scenario.until(f"{backups} backups", lambda: len(json.loads(scenario.cli(1, *words))["backups"]) >= backups, 120)

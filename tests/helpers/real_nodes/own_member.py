@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.lab.cluster import Lab
-from quorate.node.config.identity import load_identity, load_replica
+from quorate.node.config.identity import load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.store_client import PrefixedStore, tls_context
 
@@ -27,7 +27,7 @@ async def member_of(lab: Lab, number: int) -> AsyncIterator[PrefixedStore]:
     where = file_paths(lab, number)
     identity = load_identity(where)
     assert identity is not None
-    spec = next(spec for spec in load_replica(where, identity).nodes if spec.node == number)
+    spec = next(spec for spec in load_saved_cluster(where, identity).nodes if spec.node == number)
     async with EtcdClient([spec.client_url], tls=tls_context(where.pki)) as etcd_client:
         yield PrefixedStore(EtcdStore(etcd_client), f"/quorate/{identity.cluster_id}/")
 

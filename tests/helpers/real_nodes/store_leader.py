@@ -7,7 +7,7 @@ import sys
 
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.node.config.identity import load_identity, load_replica
+from quorate.node.config.identity import load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.member import member_name
 from quorate.node.store_client import tls_context
@@ -18,7 +18,7 @@ async def leader(file_paths: FilePaths) -> str:
     identity = load_identity(file_paths)
     if identity is None:
         return ""
-    for spec in load_replica(file_paths, identity).nodes:
+    for spec in load_saved_cluster(file_paths, identity).nodes:
         async with EtcdClient([spec.client_url], tls=tls_context(file_paths.pki)) as etcd_client:
             try:
                 status = await etcd_client.status(spec.client_url)
@@ -26,7 +26,7 @@ async def leader(file_paths: FilePaths) -> str:
             except EtcdError:
                 continue
             names = {member.id: member.name for member in members}
-            numbers = {member_name(s.node): s.name for s in load_replica(file_paths, identity).nodes}
+            numbers = {member_name(s.node): s.name for s in load_saved_cluster(file_paths, identity).nodes}
             return numbers.get(names.get(status.leader, ""), "")
     return ""
 

@@ -20,7 +20,7 @@ from typing import Final
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.records import Put
-from quorate.node.config.identity import load_identity, load_replica
+from quorate.node.config.identity import load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.store_client import PrefixedStore, tls_context
 from quorate.ports.store import StoreError
@@ -67,7 +67,9 @@ async def _store() -> AsyncIterator[PrefixedStore]:
     if identity is None:
         raise SystemExit("this machine is not a node")
     # Connect to the node's own database member first, as the service does (design §3).
-    nodes = sorted(load_replica(file_paths, identity).nodes, key=lambda spec: (spec.node != identity.node, spec.node))
+    nodes = sorted(
+        load_saved_cluster(file_paths, identity).nodes, key=lambda spec: (spec.node != identity.node, spec.node)
+    )
     async with EtcdClient([spec.client_url for spec in nodes], tls=tls_context(file_paths.pki)) as etcd_client:
         yield PrefixedStore(EtcdStore(etcd_client), f"/quorate/{identity.cluster_id}/")
 

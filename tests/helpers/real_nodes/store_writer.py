@@ -15,7 +15,7 @@ from pathlib import Path
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.records import Absent, Put
-from quorate.node.config.identity import load_identity, load_replica
+from quorate.node.config.identity import load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.store_client import PrefixedStore, tls_context
 from quorate.ports.store import Store, StoreError
@@ -50,7 +50,7 @@ async def main(words: list[str]) -> None:
     file_paths = FilePaths.from_environment()
     identity = load_identity(file_paths)
     assert identity is not None
-    nodes = load_replica(file_paths, identity).nodes
+    nodes = load_saved_cluster(file_paths, identity).nodes
     endpoints = [spec.client_url for spec in nodes]
     async with EtcdClient(endpoints, tls=tls_context(file_paths.pki)) as etcd_client:
         store = PrefixedStore(EtcdStore(etcd_client), f"/quorate/{identity.cluster_id}/")

@@ -9,11 +9,18 @@ from user_folders import files_below
 
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
-from quorate.node.config.identity import Identity, Replica, load_identity, load_replica, save_replica, write_file
+from quorate.node.config.identity import (
+    Identity,
+    SavedCluster,
+    load_identity,
+    load_saved_cluster,
+    save_cluster,
+    write_file,
+)
 from quorate.node.config.paths import FilePaths
 
 IDENTITY = Identity(cluster_id="c1", cluster_name="demo", node=1, name="n1")
-REPLICA = Replica(
+REPLICA = SavedCluster(
     cluster_id="c1",
     cluster=ClusterSpec(name="demo", id="c1", profile="fast"),
     nodes=(NodeSpec(node=1, name="n1", addresses={"a": "10.0.0.1"}, fabric_address="10.0.0.1"),),
@@ -36,9 +43,9 @@ def test_identity_and_replica_are_read_back_and_unknown_fields_are_ignored(file_
     file_paths.identity.write_bytes(
         b'{"cluster_id":"c1","cluster_name":"demo","node":1,"name":"n1","written_by_a_newer_version":true}'
     )
-    save_replica(file_paths, REPLICA)
+    save_cluster(file_paths, REPLICA)
     assert load_identity(file_paths) == IDENTITY
-    assert load_replica(file_paths, IDENTITY) == REPLICA
+    assert load_saved_cluster(file_paths, IDENTITY) == REPLICA
 
 
 @pytest.mark.parametrize("content", RUBBISH)
@@ -70,20 +77,20 @@ def test_damaged_or_missing_replica_file_is_refused_by_name_and_not_changed(
     file_paths: FilePaths, content: bytes | None
 ) -> None:
     if content is not None:
-        file_paths.replica.write_bytes(content)
+        file_paths.saved_cluster.write_bytes(content)
     before = files_below(file_paths.root)
     with pytest.raises(Refused) as refused:
-        load_replica(file_paths, IDENTITY)
+        load_saved_cluster(file_paths, IDENTITY)
     (problem,) = refused.value.problems
-    assert (problem.code, problem.where) == ("replica_damaged", str(file_paths.replica))
+    assert (problem.code, problem.where) == ("replica_damaged", str(file_paths.saved_cluster))
     assert files_below(file_paths.root) == before
 
 
 def test_replica_of_another_cluster_is_refused_and_not_changed(file_paths: FilePaths) -> None:
-    save_replica(file_paths, Replica(cluster_id="c2", cluster=ClusterSpec(name="demo", id="c2"), nodes=()))
+    save_cluster(file_paths, SavedCluster(cluster_id="c2", cluster=ClusterSpec(name="demo", id="c2"), nodes=()))
     before = files_below(file_paths.root)
     with pytest.raises(Refused) as refused:
-        load_replica(file_paths, IDENTITY)
+        load_saved_cluster(file_paths, IDENTITY)
     (problem,) = refused.value.problems
     assert problem.code == "foreign_data"
     assert "c2" in problem.what
@@ -91,10 +98,10 @@ def test_replica_of_another_cluster_is_refused_and_not_changed(file_paths: FileP
 
 
 def test_an_unchanged_replica_is_not_written_again(file_paths: FilePaths) -> None:
-    save_replica(file_paths, REPLICA)
-    before = file_paths.replica.stat().st_ino
-    save_replica(file_paths, REPLICA)
-    assert file_paths.replica.stat().st_ino == before
+    save_cluster(file_paths, REPLICA)
+    before = file_paths.saved_cluster.stat().st_ino
+    save_cluster(file_paths, REPLICA)
+    assert file_paths.saved_cluster.stat().st_ino == before
 
 
 def test_file_is_replaced_as_a_whole_and_only_its_owner_can_read_it(file_paths: FilePaths) -> None:
@@ -110,5 +117,5 @@ def test_file_is_replaced_as_a_whole_and_only_its_owner_can_read_it(file_paths: 
 
 def test_replica_is_written_although_a_crash_left_a_partial_file(file_paths: FilePaths) -> None:
     (file_paths.state / "replica.json.new").write_bytes(b"half of somethi")
-    save_replica(file_paths, REPLICA)
-    assert load_replica(file_paths, IDENTITY) == REPLICA
+    save_cluster(file_paths, REPLICA)
+    assert load_saved_cluster(file_paths, IDENTITY) == REPLICA

@@ -30,7 +30,7 @@ def member_age(directory: Path, answers: list[bool | None], nodes: int = 3, thir
     """Return the age check of a member. Each answer shows if the database lacks changes; None means no answer."""
     numbers = range(1, nodes + 1)
     context = GivenContext(nodes=[NodeSpec(node=node, name=f"n{node}", votes=1) for node in numbers], root=directory)
-    context.replica = replace(context.replica, quorum=QuorumSpec(votes=third_vote))
+    context.saved_cluster = replace(context.saved_cluster, quorum=QuorumSpec(votes=third_vote))
     context.file_paths.store.mkdir(parents=True, exist_ok=True)
     context.report = replace(REPORT, heard=tuple(map(working, numbers[1:])))  # the sentinel does not report again
 

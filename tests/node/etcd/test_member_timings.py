@@ -30,7 +30,7 @@ class Node:
     def __init__(self, world: NodeInMemory, root: Path) -> None:
         self.world = world
         self.context = context = GivenContext(world.view, world.store, root=root, settings=Settings(etcd="/opt/etcd"))
-        context.report, context.replica = REPORT, replace(context.replica, cluster=world.view.cluster_spec)
+        context.report, context.saved_cluster = REPORT, replace(context.saved_cluster, cluster=world.view.cluster_spec)
         member = LocalMember(context, lambda _: True, self._may_start, lambda: None)
         member.data_dir.mkdir(parents=True)
         self.task = MemberTimingsTask(context, member)

@@ -29,8 +29,8 @@ class Watched:
 
     def change(self, **properties: Any) -> None:
         """Change the specification of the node."""
-        (own,) = self.context.replica.nodes
-        self.context.replica = replace(self.context.replica, nodes=(replace(own, **properties),))
+        (own,) = self.context.saved_cluster.nodes
+        self.context.saved_cluster = replace(self.context.saved_cluster, nodes=(replace(own, **properties),))
 
     async def check(self) -> tuple[int, str]:
         """Check the ports twice, because only two equal results count. Return the port and the program."""

@@ -21,7 +21,7 @@ from quorate.cli.main import main
 from quorate.files import key_names
 from quorate.model.base import replace
 from quorate.model.problems import Refused
-from quorate.node.config.identity import load_identity, load_replica, save_replica
+from quorate.node.config.identity import load_identity, load_saved_cluster, save_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_renewal import (
     RENEW_DAYS,
@@ -45,9 +45,9 @@ def test_certificate_is_renewed_when_the_node_has_another_address(file_paths: Fi
     assert not renew_certificate(file_paths, always=False), "a new certificate needs nothing"
     identity = load_identity(file_paths)
     assert identity is not None
-    replica = load_replica(file_paths, identity)
+    replica = load_saved_cluster(file_paths, identity)
     moved = replace(replica.nodes[0], addresses={"a": "10.77.1.44"})
-    save_replica(file_paths, replace(replica, nodes=(moved,)))
+    save_cluster(file_paths, replace(replica, nodes=(moved,)))
     assert renew_certificate(file_paths, always=False) == "it is not valid for 10.77.1.44"
     renewed, key = (file_paths.pki / key_names.NODE).read_bytes(), (file_paths.pki / key_names.NODE_KEY).read_bytes()
     assert read_certificate(ssl.PEM_cert_to_DER_cert(renewed.decode())).is_valid_for("10.77.1.44")
@@ -78,11 +78,11 @@ async def test_node_renews_its_certificate_by_itself_or_says_why_it_cannot(
 ) -> None:
     identity = load_identity(file_paths)
     assert identity is not None
-    replica = load_replica(file_paths, identity)
+    replica = load_saved_cluster(file_paths, identity)
     moved = replace(replica.nodes[0], addresses={"a": "10.77.1.45"})
     renewal_task = CertificateRenewalTask(GivenContext(nodes=(moved,), root=file_paths.root), lambda: None)
     (file_paths.pki / key_names.NODE_CA_KEY).rename(file_paths.pki / "away")
-    save_replica(file_paths, replace(replica, nodes=(moved,)))
+    save_cluster(file_paths, replace(replica, nodes=(moved,)))
     await renewal_task.check()
     assert "on node1: quorate node renew-certificate" in str(renewal_task.problem)
     (file_paths.pki / "away").rename(file_paths.pki / key_names.NODE_CA_KEY)

@@ -38,5 +38,5 @@ def test_sentinel_gets_only_the_addresses_in_networks_for_cluster_traffic(tmp_pa
 @pytest.mark.conformance("MB-12")
 def test_sentinel_gets_the_route_history_length_of_the_cluster(tmp_path: Path) -> None:
     node = SmallNode(tmp_path)
-    node.context.replica = replace(node.context.replica, cluster=replace(CLUSTER, route_history_length=3))
+    node.context.saved_cluster = replace(node.context.saved_cluster, cluster=replace(CLUSTER, route_history_length=3))
     assert announced(node).history_length == 3

@@ -18,7 +18,7 @@ from quorate.model.nodes import NodeSpec
 from quorate.model.records import Put
 from quorate.node.service.forced_elsewhere import abandon_replaced_database, replaced_node_problems
 from quorate.node.service.peers import PeerEndpoints
-from quorate.node.service.replication import SCHEMA, Replication
+from quorate.node.service.replication import SCHEMA, Watcher
 from quorate.ports.store import StoreUnavailable
 from quorate.wire.sentinel_channel import EndProcess
 
@@ -28,7 +28,7 @@ NODES = [NodeSpec(node=n, name=f"n{n}", fabric_address=f"10.0.0.{n}", votes=int(
 
 def last_voter(own_epoch: int, heard_epoch: int) -> GivenContext:
     context = GivenContext(nodes=NODES)
-    context.replica = replace(context.replica, epoch=own_epoch)
+    context.saved_cluster = replace(context.saved_cluster, epoch=own_epoch)
     context.heard_nodes = [Heard(Peer(2, "2.a"), heard_epoch, up=False, acting=False, silent=False, log_led=True)]
     return context
 
@@ -59,11 +59,11 @@ def test_forced_node_does_not_ask_the_member_of_a_lost_node() -> None:
 
 async def test_replaced_database_is_not_read(tmp_path: Path) -> None:
     node = SmallNode(tmp_path)
-    node.context.replica = replace(node.context.replica, epoch=LATER)
+    node.context.saved_cluster = replace(node.context.saved_cluster, epoch=LATER)
     coordinator = Put(keys.COORDINATOR, encode(CoordinatorRecord(node=2, epoch=7)))
     await node.context.store.commit([], [Put(keys.SCHEMA, SCHEMA), coordinator])
     with pytest.raises(StoreUnavailable, match="before a forced quorum"):
-        await Replication(node.context, node.decisions, ())._read_and_watch()
+        await Watcher(node.context, node.decisions, ())._read_and_watch()
 
 
 def test_force_is_not_proposed_beside_a_working_database_or_to_the_only_voter() -> None:

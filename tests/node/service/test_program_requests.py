@@ -171,5 +171,5 @@ async def test_quorum_disk_cannot_be_claimed_under_another_name(world: NodeInMem
     request = QuorumRequest(model="node_and_disk_majority", device=str(tmp_path / "quorum"))
     await run(world, lambda v, o: set_quorum(v, request, (), o))
     node = Node(world, 1, 1)
-    node.context.replica_updated_at = 1.0
+    node.context.cache_updated_at = 1.0
     assert [await claim(node, "site", "a", device) for device in ("/dev/null", "/dev/zero")] == [423, 204]

@@ -28,7 +28,7 @@ from quorate.model.base import replace as changed
 from quorate.model.enrolment import EnrolmentAnswer, EnrolmentRequest
 from quorate.model.problems import Refused
 from quorate.model.quorum.witness_host import WitnessAnswer, WitnessRequest
-from quorate.node.config.identity import Identity, load_identity, load_replica
+from quorate.node.config.identity import Identity, load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings, load
 from quorate.node.setup import install as installer
@@ -73,7 +73,7 @@ def test_cluster_create_writes_identity_replica_settings_and_private_keys(tmp_pa
     identity = load_identity(file_paths)
     assert identity is not None
     assert (identity.node, identity.cluster_name) == (1, "alpha")
-    assert load_replica(file_paths, identity) == replica
+    assert load_saved_cluster(file_paths, identity) == replica
     node = replica.nodes[0]
     assert (node.votes, node.api_port, node.fabric_address.startswith("100.")) == (1, 7500, True)
     assert load(file_paths.settings) == Settings(api_port=7500)
@@ -281,7 +281,7 @@ async def test_machine_joins_a_cluster_with_a_token_that_works_only_once(running
     assert load_identity(file_paths) == Identity(
         cluster_id=answer.cluster.id, cluster_name="alpha", node=4, name="node4"
     )
-    replica = load_replica(
+    replica = load_saved_cluster(
         file_paths, load_identity(file_paths) or Identity(cluster_id="", cluster_name="", node=0, name="")
     )
     assert [node.node for node in replica.nodes] == [1, 2, 3, 4]

@@ -10,7 +10,7 @@ from in_memory.data_files import write_data_file
 from quorate.model.base import encode
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
-from quorate.node.config.identity import Identity, Replica, save_replica, write_file
+from quorate.node.config.identity import Identity, SavedCluster, save_cluster, write_file
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.member import member_name, never_voted_file
 from quorate.node.hardening import lock_for_process
@@ -26,7 +26,9 @@ def file_paths(tmp_path: Path) -> FilePaths:
         for number, address in ((1, "10.0.0.1"), (2, "10.0.0.2"))
     )
     write_file(made.identity, encode(Identity(cluster_id="c1", cluster_name="demo", node=1, name="n1")))
-    save_replica(made, Replica(cluster_id="c1", cluster=ClusterSpec(name="demo", id="c1", profile="fast"), nodes=nodes))
+    save_cluster(
+        made, SavedCluster(cluster_id="c1", cluster=ClusterSpec(name="demo", id="c1", profile="fast"), nodes=nodes)
+    )
     (made.store / member_name(1)).mkdir(parents=True)
     return made
 
@@ -46,7 +48,7 @@ def test_quorum_is_not_forced_on_a_node_that_runs(file_paths: FilePaths) -> None
 @pytest.mark.parametrize(("entry", "suffix"), [(40, ".retired-1"), (60, "")])
 def test_node_that_was_catching_up_uses_its_newest_data(file_paths: FilePaths, entry: int, suffix: str) -> None:
     nodes = (NodeSpec(node=1, name="n1", votes=0), NodeSpec(node=2, name="n2", votes=1))
-    save_replica(file_paths, Replica(cluster_id="c1", cluster=ClusterSpec(name="demo", id="c1"), nodes=nodes))
+    save_cluster(file_paths, SavedCluster(cluster_id="c1", cluster=ClusterSpec(name="demo", id="c1"), nodes=nodes))
     data = file_paths.store / member_name(1)
     write_data_file(Path(f"{data}.retired-1"), 50)
     write_data_file(data, entry)

@@ -17,7 +17,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.records import Put
 from quorate.model.resources.workload import CORE_GROUP
-from quorate.node.service.replication import Replication
+from quorate.node.service.replication import Watcher
 from quorate.node.setup.create import core_group_records
 
 
@@ -34,7 +34,7 @@ async def schema(node: SmallNode) -> object:
 
 async def first_log_line(node: SmallNode, capsys: pytest.CaptureFixture[str]) -> str:
     """Run the replication of the node until it logs something."""
-    reading = asyncio.create_task(Replication(node.context, node.decisions, ()).run())
+    reading = asyncio.create_task(Watcher(node.context, node.decisions, ()).run())
     try:
         async with asyncio.timeout(60):
             while not (log_line := capsys.readouterr().err):  # noqa: ASYNC110
@@ -46,16 +46,16 @@ async def first_log_line(node: SmallNode, capsys: pytest.CaptureFixture[str]) ->
 
 
 async def test_first_start_writes_the_first_content_into_an_empty_database(node: SmallNode) -> None:
-    await Replication(node.context, node.decisions, ()).write_first_content()
+    await Watcher(node.context, node.decisions, ()).write_first_content()
     assert await schema(node) is not None
 
 
 async def test_first_start_writes_the_core_group_of_a_cluster_that_was_created_with_an_address(node: SmallNode) -> None:
-    cluster, spec = node.context.replica.cluster, node.context.replica.nodes[0]
+    cluster, spec = node.context.saved_cluster.cluster, node.context.saved_cluster.nodes[0]
     cluster = replace(cluster, networks={"a": "192.0.2.0/24"})
     records = core_group_records(cluster, spec, "192.0.2.10")
-    node.context.replica = replace(node.context.replica, core_group=records)
-    await Replication(node.context, node.decisions, ()).write_first_content()
+    node.context.saved_cluster = replace(node.context.saved_cluster, core_group=records)
+    await Watcher(node.context, node.decisions, ()).write_first_content()
     written = await node.context.store.read(keys=list(records))
     assert {item.key: item.value for item in written.items} == records
     assert keys.INTENT_GROUP + CORE_GROUP in records
@@ -63,11 +63,11 @@ async def test_first_start_writes_the_core_group_of_a_cluster_that_was_created_w
 
 async def test_first_content_has_the_networks_that_were_named_at_creation(node: SmallNode) -> None:
     """`validate --join` takes them from the status. If they come a moment later, it finds no common network."""
-    replica = node.context.replica
+    replica = node.context.saved_cluster
     cluster = replace(replica.cluster, networks={"a": "192.0.2.0/24"}, client_networks={"front": "198.51.100.0/24"})
-    node.context.replica = replace(replica, cluster=cluster)
-    await Replication(node.context, node.decisions, ()).write_first_content()
-    written = await node.context.store.read(prefixes=keys.REPLICA)
+    node.context.saved_cluster = replace(replica, cluster=cluster)
+    await Watcher(node.context, node.decisions, ()).write_first_content()
+    written = await node.context.store.read(prefixes=keys.CACHED)
     view = ClusterView().copy_with_writes([(item.key, item.value) for item in written.items])
     assert [(one.name, one.role) for one in view_networks(view)] == [("a", "both"), ("front", "client")]
     assert not discover(view).networks

@@ -10,7 +10,7 @@ import pytest
 from user_folders import files_below
 
 from quorate.model.nodes import ClusterSpec
-from quorate.node.config.identity import Replica, save_replica
+from quorate.node.config.identity import SavedCluster, save_cluster
 from quorate.node.config.paths import ROOT_ENVIRONMENT, FilePaths
 from quorate.node.service.load_context import PREVENT_QUORUM, load_context
 from quorate.node.setup.create import SetupOptions, create_cluster
@@ -89,7 +89,7 @@ def test_start_is_refused_if_the_cluster_has_no_node_with_this_number(file_paths
 
 
 def test_start_is_refused_with_the_data_of_another_cluster(file_paths: FilePaths) -> None:
-    save_replica(file_paths, Replica(cluster_id="other", cluster=ClusterSpec(name="b", id="other"), nodes=()))
+    save_cluster(file_paths, SavedCluster(cluster_id="other", cluster=ClusterSpec(name="b", id="other"), nodes=()))
     assert "belongs to cluster other" in refused(file_paths)
 
 

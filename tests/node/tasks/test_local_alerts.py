@@ -80,7 +80,7 @@ class Node:
         for _ in range(seconds // 5):
             self.now_s += 5
             is_read = self.context.view.cluster is not None
-            self.context.replica_updated_at = boot_time_s() + (600 if self.has_database else -5) if is_read else 0.0
+            self.context.cache_updated_at = boot_time_s() + (600 if self.has_database else -5) if is_read else 0.0
             async with asyncio.TaskGroup() as deliveries:
                 self.task.step(self.now_s, deliveries)
             await self.task.sync_files()
@@ -167,7 +167,7 @@ async def test_node_that_boots_alone_uses_its_local_copy_after_two_minutes(node:
     ops = node.world.view.alert_receivers["ops"].record
     await node.world.put((keys.SPEC_ALERT + "a", replace(ops, name="a")))  # its secret was sealed for another receiver
     copy = pack(
-        await node.world.store.read(prefixes=keys.REPLICA), cluster_spec(), "node3", node.world.wall_time(), "", ""
+        await node.world.store.read(prefixes=keys.CACHED), cluster_spec(), "node3", node.world.wall_time(), "", ""
     )
     node.context.file_paths.database_copy.write_bytes(copy.archive)
     node.context.view = ClusterView()

@@ -24,7 +24,7 @@ SET_TIMEOUT: Final = 0xC0045706
 SUPPORT_BYTES: Final = 40
 """Size of the kernel's struct watchdog_info in bytes: options, firmware version, 32 bytes of identity."""
 MAGIC_CLOSE: Final = 0x0100
-SET_TIMEOUT_KNOWN: Final = 0x0080
+CAN_SET_TIMEOUT: Final = 0x0080
 FIRST_WATCHDOG: Final = os.makedev(10, 130)
 """Device number of /dev/watchdog, an alias of watchdog0 that has no sysfs attributes of its own."""
 
@@ -87,7 +87,7 @@ class DeviceWatchdog:
                 "this machine"
             )
         number = array.array("i", [timeout_s])
-        if options & SET_TIMEOUT_KNOWN:
+        if options & CAN_SET_TIMEOUT:
             fcntl.ioctl(self._device, SET_TIMEOUT, number)
         fcntl.ioctl(self._device, GET_TIMEOUT, number)
         return float(number[0])

@@ -40,7 +40,7 @@ class Opened:
     context: ssl.SSLContext | None
 
 
-def open_store(address: S3Address | AzureAddress, known: Credentials, timeout_s: float) -> Opened:
+def open_store(address: S3Address | AzureAddress, credentials: Credentials, timeout_s: float) -> Opened:
     """Import obstore and create a client, without sending a request. Raises obstore's errors.
 
     `timeout_s` is the timeout for each request.
@@ -50,23 +50,27 @@ def open_store(address: S3Address | AzureAddress, known: Credentials, timeout_s:
         "connect_timeout": timedelta(seconds=timeout_s),
         "timeout": timedelta(seconds=timeout_s),
     }
-    context = ssl.create_default_context() if known.ca else None
+    context = ssl.create_default_context() if credentials.ca else None
     if context is not None:
-        context.load_verify_locations(cadata=known.ca.decode())
-        client["root_certificate"] = known.ca
-    sas_token = known.sas_token.lstrip("?")
+        context.load_verify_locations(cadata=credentials.ca.decode())
+        client["root_certificate"] = credentials.ca
+    sas_token = credentials.sas_token.lstrip("?")
     match address:
         case S3Address():
-            return Opened(_s3(address, known, client), "", context)
+            return Opened(_s3(address, credentials, client), "", context)
         case AzureAddress():
-            return Opened(_azure(address, known.account_key, sas_token, client), sas_token, context)
+            return Opened(_azure(address, credentials.account_key, sas_token, client), sas_token, context)
 
 
-def _s3(address: S3Address, known: Credentials, client: ClientConfig) -> S3Store:
+def _s3(address: S3Address, credentials: Credentials, client: ClientConfig) -> S3Store:
     from obstore.store import S3Store
 
     def keys() -> S3Credential:
-        return {"access_key_id": known.access_key_id, "secret_access_key": known.secret_access_key, "expires_at": None}
+        return {
+            "access_key_id": credentials.access_key_id,
+            "secret_access_key": credentials.secret_access_key,
+            "expires_at": None,
+        }
 
     config = {
         "endpoint": address.endpoint,
@@ -83,7 +87,7 @@ def _s3(address: S3Address, known: Credentials, client: ClientConfig) -> S3Store
         config=cast("S3Config", config),
         client_options=client,
         retry_config=_NO_RETRIES,
-        credential_provider=keys if known.access_key_id else None,
+        credential_provider=keys if credentials.access_key_id else None,
     )
 
 

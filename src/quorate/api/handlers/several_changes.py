@@ -112,7 +112,7 @@ def make_several_changes(routes: Iterable[SingleRoute]) -> Callable[[Call[Severa
         for number, (request, (route, path)) in enumerate(zip(wanted, routed, strict=True)):
             await asyncio.sleep(0)  # do not block the event loop for a hundred changes
             try:
-                _demand_known_resource(call.context.view, request, changed)
+                _require_untouched_resource(call.context.view, request, changed)
                 parts += await _note(call, route, path, request)
             except Refused as refused:
                 problems += _at(number, refused.problems)
@@ -127,7 +127,7 @@ def make_several_changes(routes: Iterable[SingleRoute]) -> Callable[[Call[Severa
     return several_changes
 
 
-def _demand_known_resource(view: ClusterView, request: ChangeRequest, changed: set[str]) -> None:
+def _require_untouched_resource(view: ClusterView, request: ChangeRequest, changed: set[str]) -> None:
     """Raise Refused if the request changes properties of a resource that an earlier one in the batch touches.
 
     The resource type validates new properties against the current ones, which would be stale. `changed` holds the ids

@@ -24,7 +24,7 @@ from quorate.control.execution.lookup import guard_group, guard_intent
 from quorate.control.execution.node_values import with_node_names
 from quorate.control.groups.checkpoints import resource_data_deletions, saved_data_deletions
 from quorate.control.groups.requirements import deletion_guards, deletion_problems
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fault_domains import created_domains
 from quorate.model import keys
@@ -338,7 +338,7 @@ N = TypeVar("N", FenceDevice, AlertReceiver, CheckSpec)
 def _named_objects(
     kind: Literal["fence_device", "alert_receiver", "check"],
     prefix: str,
-    current: Mapping[str, Known[N]],
+    current: Mapping[str, Versioned[N]],
     wanted: Mapping[str, N],
     damaged: Container[str],
 ) -> list[RestoreUnit]:

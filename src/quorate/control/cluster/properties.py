@@ -8,7 +8,7 @@ from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.combine import CombinedChange
 from quorate.control.execution.names import name_problems
 from quorate.control.groups.placement_warnings import cluster_placement_warnings, time_zone_problems
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.backup_schedule import schedule_problems
 from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.expulsion_limit import allowance
@@ -24,7 +24,7 @@ from quorate.model.records import guard
 from quorate.schema.changes import NewName, PropertyChange
 
 
-def cluster_record(view: ClusterView) -> Known[ClusterSpec]:
+def cluster_record(view: ClusterView) -> Versioned[ClusterSpec]:
     """Return the cluster's record. Raises Refused if this node has not read the store yet."""
     if view.cluster is not None:
         return view.cluster
@@ -96,7 +96,7 @@ def rename_cluster(view: ClusterView, request: NewName, change_context: ChangeCo
 
 
 def write_cluster(
-    known: Known[ClusterSpec],
+    known: Versioned[ClusterSpec],
     changed: ClusterSpec,
     change_context: ChangeContext,
     verb: str,

@@ -18,7 +18,7 @@ from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.credentials import node_credential, valid_credentials
 from quorate.control.execution.names import name_problems, unknown_input, unknown_name
 from quorate.control.execution.read_context import ReadContext, utc_text
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
@@ -146,7 +146,7 @@ def make_link(
     return Change((guard(key, None),), (put(key, record), *deletions), record)
 
 
-def valid_link(view: ClusterView, code: str, now_s: float) -> Known[SignInLink]:
+def valid_link(view: ClusterView, code: str, now_s: float) -> Versioned[SignInLink]:
     """Return the valid sign-in link whose code has the hash `code`. Raises Refused if there is none."""
     known = view.sign_in_links.get(code)
     if known is None or not _counts(known.record, valid_credentials(view, now_s), now_s):
@@ -188,7 +188,7 @@ def list_sessions(context: ReadContext) -> SessionList:
     """Return all valid sessions, newest first."""
     now_s = context.wall_time_s()
     valid = valid_credentials(context.view, now_s)
-    known: list[tuple[str, Known[SignedIn]]] = sorted(
+    known: list[tuple[str, Versioned[SignedIn]]] = sorted(
         context.view.sessions.items(), key=lambda item: -item[1].record.began_s
     )
     return SessionList(

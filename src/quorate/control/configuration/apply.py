@@ -29,7 +29,7 @@ from quorate.control.execution.combine import CombinedChange
 from quorate.control.execution.names import ambiguous_name, name_taken
 from quorate.control.execution.node_values import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.control.execution.specifications import cached_plain_spec, class_of, known_record, object_change
+from quorate.control.execution.specifications import cached_plain_spec, cached_spec, class_of, object_change
 from quorate.control.groups.resource_definition import validate_with_type
 from quorate.control.nodes import properties as node_properties
 from quorate.core.cluster_view import ClusterView
@@ -75,7 +75,7 @@ def _guarded(view: ClusterView, change: Change[ChangeResult]) -> Change[ChangeRe
     """Add a guard on every spec that the transaction writes, because it may be committed later."""
     known = {each.key for each in change.guards}
     found = {write.key for write in change.writes if class_of(write.key) is not None} - known
-    return replace(change, guards=(*change.guards, *(guard(key, known_record(view, key)) for key in sorted(found))))
+    return replace(change, guards=(*change.guards, *(guard(key, cached_spec(view, key)) for key in sorted(found))))
 
 
 def compare_configuration(

@@ -15,7 +15,7 @@ from uuid import UUID, uuid5
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.combine import CombinedChange
 from quorate.control.execution.secret_values import add_missing_secret_names
-from quorate.control.execution.specifications import known_record
+from quorate.control.execution.specifications import cached_spec
 from quorate.control.groups.second_copy import Copies
 from quorate.core.cluster_view import ClusterView
 from quorate.model.alerts import AlertReceiver
@@ -132,7 +132,7 @@ class FileCommands:
 
     def name_missing_secrets(self, path: str, key: str, names: Iterable[str]) -> None:
         """Add placeholders for secrets whose values have not been supplied. The warnings say how to set them."""
-        known = known_record(self.view, key)
+        known = cached_spec(self.view, key)
         missing = {name: Secret() for name in names if known is not None and name not in known.record.secrets}
         if missing:
             self.run(path, lambda view, _: add_missing_secret_names(view, known, key, missing))

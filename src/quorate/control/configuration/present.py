@@ -15,7 +15,7 @@ from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import Holder, how_to_set
 from quorate.control.groups.group_sets import provider_name
 from quorate.control.groups.resource_definition import type_defaults
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
 from quorate.core.core_group import cluster_address
 from quorate.core.reasons import node_name
@@ -234,5 +234,5 @@ def _unmarked(entry: E) -> E:
     return replace(entry, settings={n: v for n, v in entry.settings.items() if n != "managed_by"})
 
 
-def _sorted(known: Iterable[Known[N]]) -> list[N]:
+def _sorted(known: Iterable[Versioned[N]]) -> list[N]:
     return sorted((one.record for one in known), key=lambda record: record.name.casefold())

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from quorate.control.events.event import ClusterEvent
-from quorate.control.execution.specifications import class_of, known_record
+from quorate.control.execution.specifications import cached_spec, class_of
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value
@@ -42,7 +42,7 @@ class SpecificationEvents:
                 yield from self._describe_key(view, key, found[0])
 
     def _describe_key(self, view: ClusterView, key: str, kind: str) -> Iterator[ClusterEvent]:
-        known, before = known_record(view, key), self._known.pop(key, None)
+        known, before = cached_spec(view, key), self._known.pop(key, None)
         now: Value | None = known.record if known is not None else None
         if now is not None:
             self._known[key] = now

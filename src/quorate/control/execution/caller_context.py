@@ -13,7 +13,7 @@ from typing import cast
 from quorate.control.execution.access import Caller, Role
 from quorate.control.execution.context import Context
 from quorate.control.execution.credentials import valid_credentials
-from quorate.control.execution.executor import read_store, wait_for_replica, with_damaged_revisions
+from quorate.control.execution.executor import read_store, wait_for_cache, with_damaged_revisions
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.model import keys
 from quorate.model.problems import Refused, error
@@ -137,7 +137,7 @@ class _CallerStore:
         context, credential = self._context, self._caller.credential
         found = valid_credentials(context.view, context.wall_time_s()).get(credential)
         if found is None and self._caller.is_forwarded:  # the forwarding node may have a newer cache
-            await wait_for_replica(context, (await read_store(context, (keys.SCHEMA,))).position.revision)
+            await wait_for_cache(context, (await read_store(context, (keys.SCHEMA,))).position.revision)
             found = valid_credentials(context.view, context.wall_time_s()).get(credential)
         if found is None:
             raise Refused([error("access_ended", caller=self._caller.name)])

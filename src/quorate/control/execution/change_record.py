@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from typing import Final, TypeVar
 
 from quorate.control.execution.change import Change, put
-from quorate.control.execution.specifications import class_of, known_record, object_change, to_plain
+from quorate.control.execution.specifications import cached_spec, class_of, object_change, to_plain
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fault_domains import created_domains
 from quorate.model import keys
@@ -44,7 +44,7 @@ def with_previous_values(view: ClusterView, change: Change[A]) -> Change[A]:
         found = class_of(write.key)
         if found is None:
             continue
-        known = known_record(view, write.key)
+        known = cached_spec(view, write.key)
         before = to_plain(known.record) if known is not None else None
         if write.key == keys.SPEC_QUORUM:  # without a record, the default settings apply
             before = to_plain(view.quorum_spec)

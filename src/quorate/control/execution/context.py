@@ -34,7 +34,7 @@ from quorate.telemetry import Measurements
 from quorate.wire.host_channel import ControlAnswer, Json
 
 
-class ReplicaChanges(Protocol):
+class CacheChanges(Protocol):
     """Lets callers wait for changes in the cache."""
 
     @property
@@ -56,7 +56,7 @@ class Context(ReadContext, Protocol):
         """Return the store. All keys are relative to the cluster's prefix."""
 
     @property
-    def changes(self) -> ReplicaChanges:
+    def changes(self) -> CacheChanges:
         """Return the notifier for changes in the cache."""
 
     @property

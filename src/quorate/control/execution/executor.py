@@ -167,7 +167,7 @@ async def _execute(
     for _ in range(MAX_ATTEMPTS):
         if read_keys:
             snapshot = await read_store(context, read_keys)
-            await wait_for_replica(context, snapshot.position.revision)
+            await wait_for_cache(context, snapshot.position.revision)
         change = await with_types_read(change_context.types, decide)
         if change_context.preview:
             raise PreviewOnly(change.answer, changed_view(context.view, change), has_changes=bool(change.writes))
@@ -178,7 +178,7 @@ async def _execute(
                 newest = (await read_store(context, (keys.SCHEMA,))).position.revision
                 is_current = True
                 if newest > revision:
-                    await wait_for_replica(context, newest)
+                    await wait_for_cache(context, newest)
                     continue
             return StartedChange(change.answer, revision)
         change = with_previous_values(context.view, change)
@@ -187,9 +187,9 @@ async def _execute(
         existed = _was_already_written(committed, change)
         if committed.succeeded or existed:
             # Read-your-writes: the caller's next read comes from the cache.
-            await wait_for_replica(context, committed.position.revision, is_required=False)
+            await wait_for_cache(context, committed.position.revision, is_required=False)
             return StartedChange(change.answer, committed.position.revision, existed)
-        await wait_for_replica(context, committed.position.revision)
+        await wait_for_cache(context, committed.position.revision)
     raise TemporarilyRefused(Refused([error("too_many_collisions")]))
 
 
@@ -271,7 +271,7 @@ async def _find_written(context: Context, change: Change[A]) -> Committed | None
     return Committed(snapshot.position, succeeded=True) if snapshot.items else None
 
 
-async def wait_for_replica(context: Context, revision: int, *, is_required: bool = True) -> None:
+async def wait_for_cache(context: Context, revision: int, *, is_required: bool = True) -> None:
     """Wait until the cache has reached this revision.
 
     On timeout, raise TemporarilyRefused, or return if `is_required` is false.

@@ -33,7 +33,7 @@ class ReadContext(Protocol):
     def view(self) -> ClusterView:
         """Return this node's cache. Callers must not modify it."""
 
-    def replica_age_s(self) -> float:
+    def cache_age_s(self) -> float:
         """Return the seconds since the node last knew that its cache was up to date."""
 
     def store_problems(self) -> tuple[Problem, ...]:
@@ -71,7 +71,7 @@ def copy_context(context: ReadContext, types: TypeCatalogue = NO_TYPES) -> Typed
         node=context.node,
         types=types,
         view=context.view.copy_with_writes(()),
-        _replica_age_s=context.replica_age_s(),
+        _cache_age_s=context.cache_age_s(),
         _store_problems=context.store_problems(),
         _votes_waiting=context.votes_waiting(),
         _wall_time_s=context.wall_time_s(),
@@ -85,15 +85,15 @@ class ContextCopy(LocalValue):
     node: int
     view: ClusterView
     types: TypeCatalogue
-    _replica_age_s: float
+    _cache_age_s: float
     _store_problems: tuple[Problem, ...]
     _votes_waiting: str
     _wall_time_s: float
     _processes: Mapping[str, int]
 
-    def replica_age_s(self) -> float:
-        """See `ReadContext.replica_age_s`."""
-        return self._replica_age_s
+    def cache_age_s(self) -> float:
+        """See `ReadContext.cache_age_s`."""
+        return self._cache_age_s
 
     def store_problems(self) -> tuple[Problem, ...]:
         """See `ReadContext.store_problems`."""
@@ -126,7 +126,7 @@ def as_of(context: ReadContext) -> AsOf:
     return AsOf(
         generation=position.generation,
         revision=position.revision,
-        age_s=round(context.replica_age_s(), 3),
+        age_s=round(context.cache_age_s(), 3),
         answered_by=node_name(context.view, context.node),
     )
 

@@ -11,7 +11,7 @@ from typing import Final
 
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.context import Context
-from quorate.control.execution.executor import StartedChange, read_store, wait_for_replica
+from quorate.control.execution.executor import StartedChange, read_store, wait_for_cache
 from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.change_id import change_id_time_s
@@ -34,7 +34,7 @@ async def find_made_change(context: Context, change_id: str, author: str) -> Sta
         raise Refused([error("change_id_form", where="change_id", id=quoted(change_id))])
     key = keys.AUDIT + change_id
     snapshot = await read_store(context, (key,))
-    await wait_for_replica(context, snapshot.position.revision)
+    await wait_for_cache(context, snapshot.position.revision)
     item = snapshot.get(key)
     if item is None:
         return None

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Final, TypeVar
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, no_change, put
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import replace
@@ -108,7 +108,7 @@ def decrypt_for_copy(view: ClusterView, spec: ResourceSpec, change_context: Chan
 
 
 def add_missing_secret_names(
-    view: ClusterView, known: Known[H] | None, key: str, secrets: Mapping[str, Secret]
+    view: ClusterView, known: Versioned[H] | None, key: str, secrets: Mapping[str, Secret]
 ) -> Change[ChangeResult]:
     """Add placeholders for the secrets of an object created from the history or from a configuration file.
 

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from quorate.control.execution.node_values import named_key
 from quorate.control.execution.secret_values import without_secret_values
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model import keys
@@ -50,7 +50,7 @@ def class_of(key: str) -> tuple[str, type[Value]] | None:
     return next(((kind, form) for _, kind, form in found), None)
 
 
-def known_record(view: ClusterView, key: str) -> Known[Any] | None:
+def cached_spec(view: ClusterView, key: str) -> Versioned[Any] | None:
     """Return the cached spec under this key, with its revision."""
     singles = {
         keys.SPEC_CLUSTER: view.cluster,
@@ -59,7 +59,7 @@ def known_record(view: ClusterView, key: str) -> Known[Any] | None:
     }
     if key in singles:
         return singles[key]
-    tables: dict[str, Mapping[Any, Known[Any]]] = {
+    tables: dict[str, Mapping[Any, Versioned[Any]]] = {
         keys.SPEC_NODE: view.nodes,
         keys.SPEC_GROUP: view.stored_groups,
         keys.SPEC_RESOURCE: view.stored_resources,
@@ -85,7 +85,7 @@ def to_plain(record: Value) -> Plain:
 
 def cached_plain_spec(view: ClusterView, key: str) -> Plain | None:
     """Return the cached spec under this key as a plain dict."""
-    known = known_record(view, key)
+    known = cached_spec(view, key)
     return to_plain(known.record) if known is not None else None
 
 

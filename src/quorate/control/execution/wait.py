@@ -18,7 +18,7 @@ from quorate.control.execution.group_state import (
     is_in_desired_state,
     resource_status,
 )
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import groups_that_need, health_of, is_copy, working_nodes
 from quorate.core.decision_time import DecisionTime
@@ -389,7 +389,7 @@ def _has_failed_for_good(view: ClusterView, group: str) -> bool:
     )
 
 
-def _nodes_to_wait_for(view: ClusterView) -> dict[int, Known[NodeSpec]]:
+def _nodes_to_wait_for(view: ClusterView) -> dict[int, Versioned[NodeSpec]]:
     """Return the nodes whose votes can be waited for.
 
     All voters are included. While there are fewer than seven voters, the other nodes that are up are included, too.

@@ -17,7 +17,7 @@ from quorate.control.cluster import properties as cluster
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.lookup import interface_name
 from quorate.control.execution.secret_values import add_missing_secret_names
-from quorate.control.execution.specifications import known_record, record_of
+from quorate.control.execution.specifications import cached_spec, record_of
 from quorate.control.groups import checkpoints, group_sets
 from quorate.control.groups import group as groups
 from quorate.control.groups import move_resource as resource_moves
@@ -81,17 +81,17 @@ class WantedState(LocalValue):
 def find_steps(target: WantedState) -> Iterator[Step]:
     """Yield the commands that bring the objects into the desired state, in execution order."""
     view = target.view
-    to_delete = [key for key, value in target.wanted.items() if value is None and known_record(view, key) is not None]
-    back = [key for key, value in target.wanted.items() if value is not None and known_record(view, key) is None]
+    to_delete = [key for key, value in target.wanted.items() if value is None and cached_spec(view, key) is not None]
+    back = [key for key, value in target.wanted.items() if value is not None and cached_spec(view, key) is None]
     current = [key for key, value in target.wanted.items() if value is not None and key not in back]
     unused_checks = [key for key in to_delete if key.startswith(keys.SPEC_CHECK)]  # groups may still need them
     to_delete = [key for key in to_delete if key not in unused_checks]
-    for key in reversed(_ordered(to_delete, lambda key: known_record(view, key).record)):  # type: ignore[union-attr]
+    for key in reversed(_ordered(to_delete, lambda key: cached_spec(view, key).record)):  # type: ignore[union-attr]
         yield from _delete_object(view, key)
     for key in _ordered(back, lambda key: record_of(key, target.wanted[key] or {})):
         yield from _recreate_object(target, record_of(key, target.wanted[key] or {}))
     for key in sorted(current, key=lambda key: key != keys.SPEC_FAULT_DOMAINS):  # nodes refer to fault domains
-        known = known_record(view, key)
+        known = cached_spec(view, key)
         assert known is not None
         yield from _change_object(target, known.record, record_of(key, target.wanted[key] or {}))
     for key in unused_checks:
@@ -130,7 +130,7 @@ def _needed(spec: ResourceSpec) -> set[str]:
 
 
 def _delete_object(view: ClusterView, key: str) -> Iterator[Step]:
-    known = known_record(view, key)
+    known = cached_spec(view, key)
     match known.record if known is not None else None:
         case ResourceSpec(id=own):
             yield _step(resources.delete_resource, own)

@@ -58,7 +58,7 @@ def cluster_metrics(context: ReadContext, heard: frozenset[int], *, has_lease: b
 
 
 def _quorum_metrics(context: ReadContext, heard: frozenset[int]) -> Iterator[Metric]:
-    now, is_answering = quorum_status(context.view), context.replica_age_s() < SILENT_S
+    now, is_answering = quorum_status(context.view), context.cache_age_s() < SILENT_S
     # If the store is unreachable, its records are stale, and only heartbeats show which nodes are up.
     up = now.up if is_answering else now.up & (heard | {QUORUM_VOTER})
     yield GaugeMetricFamily(

@@ -31,7 +31,7 @@ def node_metrics(context: Context) -> Iterator[Metric]:
     yield GaugeMetricFamily(
         "quorate_node_replica_age_seconds",
         "The time since this node last knew that its cache of the cluster database was up to date.",
-        round(context.replica_age_s(), 3),
+        round(context.cache_age_s(), 3),
     )
     yield from _lease_metrics(context)
     yield from _path_metrics(context)

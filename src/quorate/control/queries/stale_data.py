@@ -27,7 +27,7 @@ SILENT_CODES: Final = frozenset(
 
 def why_outdated(context: ReadContext) -> Problem | None:
     """Return the problem that makes all responses of this node stale, or None if the store is reachable."""
-    if context.replica_age_s() < SILENT_S or context.view.cluster is None:
+    if context.cache_age_s() < SILENT_S or context.view.cluster is None:
         return None  # a node without data refuses queries, and the refusal includes this problem
     return next((problem for problem in context.store_problems() if problem.code in SILENT_CODES), None)
 

@@ -151,7 +151,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     if view.authority.coordinator is None:
         found.append(error("no_coordinator", steps=steps_to_get_coordinator(view, context.wall_time_s())))
     up, voters, needed = len(store.voters_up), len(store.voters), store.majority
-    if up < needed and context.replica_age_s() >= SILENT_S:
+    if up < needed and context.cache_age_s() >= SILENT_S:
         steps = steps_to_restore_majority(view)
         found.append(error("store_without_majority", where="store", up=up, voters=voters, needed=needed, steps=steps))
     found += _quorum_problems(context)
@@ -179,7 +179,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
             found.append(_quarantine_problem(view, node, kept_out, context.wall_time_s()))
         elif node not in view.authority.up():
             found += _absent_node_problems(view, node, context.wall_time_s())
-    if store.further_losses == 0 and context.replica_age_s() < SILENT_S:  # listed after its cause (down nodes)
+    if store.further_losses == 0 and context.cache_age_s() < SILENT_S:  # listed after its cause (down nodes)
         steps = steps_to_survive_voter_loss(view, context.wall_time_s())
         found.append(warning("store_no_further_loss", where="store", up=up, voters=voters, steps=steps))
     if view.cluster is not None:
@@ -192,7 +192,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += key_problems(view)
     found += certificate_problems(view, context.wall_time_s())
     found += user_problems(view, context.wall_time_s())
-    found += path_problems(view, is_outdated=context.replica_age_s() >= SILENT_S)
+    found += path_problems(view, is_outdated=context.cache_age_s() >= SILENT_S)
     found += open_lease_question(view)
     found += _network_problems(view)
     for key, why in sorted((view.damaged | view.authority.damaged).items()):

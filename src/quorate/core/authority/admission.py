@@ -11,7 +11,7 @@ Tokens, names and versions are not checked here, but where the join request is w
 from __future__ import annotations
 
 from quorate.core.authority import purposes
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.messages import Peer, Unsettled
 from quorate.core.authority.step_context import Answered, Outcome, StepContext, put_member
 from quorate.model import keys
@@ -94,7 +94,7 @@ class Admissions:
         member = context.view.members.get(peer.node)
         return member is not None and member.record.state == "up"
 
-    def _advance(self, candidate: Candidate, known: Known[JoinRequest], context: StepContext) -> None:
+    def _advance(self, candidate: Candidate, known: Versioned[JoinRequest], context: StepContext) -> None:
         heard = context.heard(candidate.peer)
         answers = heard is not None and heard.acknowledged and not heard.silent
         if not answers:
@@ -107,7 +107,7 @@ class Admissions:
         if context.sentinel_follows(candidate.order_serial):
             self._admit(candidate, known, context)
 
-    def _admit(self, candidate: Candidate, known: Known[JoinRequest], context: StepContext) -> None:
+    def _admit(self, candidate: Candidate, known: Versioned[JoinRequest], context: StepContext) -> None:
         coordinator = context.view.coordinator
         if coordinator is None:
             return
@@ -138,7 +138,7 @@ class Admissions:
             )
 
     @staticmethod
-    def _withdraw(candidate: Candidate, known: Known[JoinRequest], context: StepContext) -> None:
+    def _withdraw(candidate: Candidate, known: Versioned[JoinRequest], context: StepContext) -> None:
         """Delete the join request that guards an unsettled admission, so that it cannot commit late (rule 8)."""
         node = candidate.peer.node
         if purposes.Admit(node) not in context.busy and context.commit(

@@ -20,7 +20,7 @@ from quorate.model.topology import PathsStatus
 T = TypeVar("T")
 
 
-class Known(LocalValue, Generic[T]):
+class Versioned(LocalValue, Generic[T]):
     """A record from the store, with the revision that wrote it."""
 
     record: T
@@ -38,10 +38,10 @@ class AuthorityView:
         self.one_may_suffice = False
         """True if a light witness is configured: then any voter alone can become a majority (decision 0035)."""
         self.position = Position(0, 0)
-        self.coordinator: Known[CoordinatorRecord] | None = None
-        self.members: dict[int, Known[MemberRecord]] = {}
-        self.joins: dict[int, Known[JoinRequest]] = {}
-        self.paths: dict[int, Known[PathsStatus]] = {}
+        self.coordinator: Versioned[CoordinatorRecord] | None = None
+        self.members: dict[int, Versioned[MemberRecord]] = {}
+        self.joins: dict[int, Versioned[JoinRequest]] = {}
+        self.paths: dict[int, Versioned[PathsStatus]] = {}
         """For each node: which peers it hears on which network, as it last wrote to the store."""
         self.listed: dict[int, int] = {}
         """The cluster's nodes, each with the revision of its spec. Evicted nodes are not listed."""
@@ -92,7 +92,7 @@ class AuthorityView:
 
     def _store(self, key: str, value: bytes | None, revision: int) -> None:
         if key == keys.COORDINATOR:
-            self.coordinator = None if value is None else Known(decode(value, CoordinatorRecord, key), revision)
+            self.coordinator = None if value is None else Versioned(decode(value, CoordinatorRecord, key), revision)
         elif key.startswith(keys.MEMBER):
             self._put(self.members, int(key.removeprefix(keys.MEMBER)), key, value, MemberRecord, revision)
         elif key.startswith(keys.JOIN):
@@ -108,12 +108,12 @@ class AuthorityView:
 
     @staticmethod
     def _put(
-        table: dict[int, Known[T]], node: int, key: str, value: bytes | None, kind: type[T], revision: int
+        table: dict[int, Versioned[T]], node: int, key: str, value: bytes | None, kind: type[T], revision: int
     ) -> None:
         if value is None:
             table.pop(node, None)
         else:
-            table[node] = Known(decode(value, kind, key), revision)
+            table[node] = Versioned(decode(value, kind, key), revision)
 
     # ---------------------------------------------------------------- queries
 
@@ -149,7 +149,7 @@ class AuthorityView:
         """
         return "released" if proof == "ended" and node in self.stopping else proof
 
-    def up(self) -> dict[int, Known[MemberRecord]]:
+    def up(self) -> dict[int, Versioned[MemberRecord]]:
         """Return the member records of the nodes that are recorded as up."""
         return {node: known for node, known in self.members.items() if known.record.state == "up"}
 

@@ -10,7 +10,7 @@ While a node tries to form the cluster, it also asks to be admitted. It stops tr
 from __future__ import annotations
 
 from quorate.core.authority import purposes
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.failure_detection import QUIET_AFTER_CLEARING_WAITS
 from quorate.core.authority.forced_epoch import on_older_timeline
 from quorate.core.authority.messages import Peer, Unsettled
@@ -155,7 +155,7 @@ class Formation:
                 context.note(8, "consume forming", known.record.node)
 
     @staticmethod
-    def _allowed(context: StepContext, old: Known[MemberRecord] | None) -> str:
+    def _allowed(context: StepContext, old: Versioned[MemberRecord] | None) -> str:
         """Return the condition that lets this node form the cluster; an empty string if none is met (rule 13).
 
         Each condition ensures that the previous coordinator cannot keep its authority through acknowledgements alone.
@@ -171,7 +171,7 @@ class Formation:
         # Acknowledgements replace the store only if the nodes that are up can block every majority (rule 4).
         return "" if context.view.votes_block(up) else "too few votes to block"
 
-    def _suspect_and_wait(self, context: StepContext, old: Known[MemberRecord], boot_id: str) -> None:
+    def _suspect_and_wait(self, context: StepContext, old: Versioned[MemberRecord], boot_id: str) -> None:
         if self._suspected != peer_of(old.record):
             self._suspected, self._written_revision, self._wait_began_at = peer_of(old.record), 0, 0.0
         if self._written_revision and old.revision > self._written_revision:
@@ -191,7 +191,7 @@ class Formation:
             return
         self._commit(context, old, "lease_over", boot_id, self._allowed(context, old))
 
-    def _suspect(self, context: StepContext, old: Known[MemberRecord]) -> None:
+    def _suspect(self, context: StepContext, old: Versioned[MemberRecord]) -> None:
         """Record that this node suspects the coordinator, or adopt the suspicion that is already recorded."""
         coordinator = context.view.coordinator
         if coordinator is None:
@@ -214,7 +214,7 @@ class Formation:
             self._adopting = 0
 
     def _commit(
-        self, context: StepContext, old: Known[MemberRecord] | None, proof: Proof, boot_id: str, why: str
+        self, context: StepContext, old: Versioned[MemberRecord] | None, proof: Proof, boot_id: str, why: str
     ) -> None:
         view = context.view
         coordinator = view.coordinator

@@ -7,7 +7,7 @@ leave the cluster.
 from __future__ import annotations
 
 from quorate.core.authority import purposes
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.connectivity import OrderOut, Remedy, Resign, remedy
 from quorate.core.authority.messages import Peer
 from quorate.core.authority.step_context import StepContext, put_coordinator
@@ -90,7 +90,7 @@ class Handover:
         written |= {n: frozenset() for n, known in context.view.up().items() if known.record.suspicion is not None}
         return remedy(node, up, rows, written)
 
-    def take_over(self, context: StepContext, known: Known[CoordinatorRecord], why: str) -> None:
+    def take_over(self, context: StepContext, known: Versioned[CoordinatorRecord], why: str) -> None:
         """Take over the coordinator role with the next epoch (rule 12).
 
         No lease has to expire first, because the previous coordinator has released the role or is down. Better
@@ -112,7 +112,9 @@ class Handover:
             context.note(12, why, known.record.node)
 
     @staticmethod
-    def _hand_over(context: StepContext, known: Known[CoordinatorRecord], successor: Known[MemberRecord]) -> None:
+    def _hand_over(
+        context: StepContext, known: Versioned[CoordinatorRecord], successor: Versioned[MemberRecord]
+    ) -> None:
         """Write the successor into the coordinator record.
 
         The successor may not hear this node, so it might never learn from a heartbeat that the role is free.

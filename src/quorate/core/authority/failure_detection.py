@@ -13,7 +13,7 @@ sentinel's report. So a lost message or response delays the next stage, but neve
 from __future__ import annotations
 
 from quorate.core.authority import purposes
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.messages import Peer, Unsettled
 from quorate.core.authority.step_context import (
     Answered,
@@ -188,7 +188,7 @@ class Suspicions:
                 self._advance(suspicion, known, context, takeover=takeover)
 
     def _advance(
-        self, suspicion: Suspicion, known: Known[MemberRecord], context: StepContext, *, takeover: bool
+        self, suspicion: Suspicion, known: Versioned[MemberRecord], context: StepContext, *, takeover: bool
     ) -> None:
         peer = suspicion.peer
         # Write nothing until the sentinel confirms that it has stopped acknowledging the peer. A later acknowledgement
@@ -253,7 +253,7 @@ class Suspicions:
         suspicion.noted_limit = True
         return True
 
-    def _record(self, suspicion: Suspicion, known: Known[MemberRecord], context: StepContext) -> None:
+    def _record(self, suspicion: Suspicion, known: Versioned[MemberRecord], context: StepContext) -> None:
         """Record the suspicion in the member record of the peer, or adopt the suspicion that is recorded there."""
         coordinator = context.view.coordinator
         if coordinator is None:
@@ -285,7 +285,13 @@ class Suspicions:
             context.note(5, "order to leave" if suspicion.must_leave else "record suspicion", peer.node)
 
     def _declare_down(
-        self, suspicion: Suspicion, known: Known[MemberRecord], context: StepContext, proof: Proof, *, takeover: bool
+        self,
+        suspicion: Suspicion,
+        known: Versioned[MemberRecord],
+        context: StepContext,
+        proof: Proof,
+        *,
+        takeover: bool,
     ) -> None:
         coordinator = context.view.coordinator
         if coordinator is None:
@@ -328,7 +334,7 @@ class Suspicions:
     def _settle(
         self,
         suspicion: Suspicion,
-        known: Known[MemberRecord] | None,
+        known: Versioned[MemberRecord] | None,
         context: StepContext,
         silent: frozenset[Peer],
         *,

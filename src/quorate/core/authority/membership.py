@@ -12,7 +12,7 @@ from dataclasses import replace
 
 from quorate.core.authority import purposes
 from quorate.core.authority.admission import Admissions
-from quorate.core.authority.authority_view import AuthorityView, Known
+from quorate.core.authority.authority_view import AuthorityView, Versioned
 from quorate.core.authority.cluster_formation import Formation
 from quorate.core.authority.compose_order import Duties, compose
 from quorate.core.authority.coordinator_handover import LASTING_SUSPICIONS, Handover
@@ -271,7 +271,7 @@ class Membership:
         if not self.is_up(view) and not replaced and self.compatible and view.is_listed(self.node):
             self._ask_to_join(context)  # an evicted node neither asks to be admitted nor forms
 
-    def _keeps_others_from_forming(self, context: StepContext, me: Known[MemberRecord]) -> bool:
+    def _keeps_others_from_forming(self, context: StepContext, me: Versioned[MemberRecord]) -> bool:
         """Return True if this node must declare itself down, so that a joining node can form the cluster (rule 13).
 
         This node cannot stop its resources and there is no coordinator, so it would stay recorded as up and block the
@@ -300,7 +300,7 @@ class Membership:
         self._duties.handover.resigned_epoch = 0
         self._incarnation_began_at = context.now
 
-    def _write_own_end(self, context: StepContext, me: Known[MemberRecord], end: Proof) -> None:
+    def _write_own_end(self, context: StepContext, me: Versioned[MemberRecord], end: Proof) -> None:
         down = MemberRecord(
             node=self.node,
             state="down",

@@ -152,7 +152,7 @@ class Clients:
             self.acknowledged -= numbers
 
 
-class ReplicaTrial:
+class FaultInjector:
     """Injects failures into a replicated group. Each is a context manager that repairs everything on exit."""
 
     def __init__(self, scenario: Scenario, group: str, choose: random.Random) -> None:
@@ -306,7 +306,7 @@ def check_replicas(
         say("trying the commands of the clients")
         clients.try_commands()
         with clients:
-            trial = ReplicaTrial(scenario, GROUP, random.Random(seed))
+            trial = FaultInjector(scenario, GROUP, random.Random(seed))
             return let_fail(trial, clients, rounds, say, may_lose=not manifest.keeps_acknowledged_changes)
     finally:
         clear(lab.directory)
@@ -325,7 +325,7 @@ def create_group(scenario: Scenario, manifest: Manifest, options: Sequence[str])
 
 
 def let_fail(
-    trial: ReplicaTrial, clients: Clients, rounds: int, say: Callable[[str], None], *, may_lose: bool = False
+    trial: FaultInjector, clients: Clients, rounds: int, say: Callable[[str], None], *, may_lose: bool = False
 ) -> tuple[TypeCheck, ...]:
     """Inject `rounds` failures while clients write, stopping at the first fault.
 
@@ -349,7 +349,7 @@ def let_fail(
 
 
 def _outage(
-    trial: ReplicaTrial, failure: Callable[[], contextlib.AbstractContextManager[None]], clients: Clients
+    trial: FaultInjector, failure: Callable[[], contextlib.AbstractContextManager[None]], clients: Clients
 ) -> str:
     """Inject one failure. Return why clients cannot write afterwards, or "". Raises LabError."""
     trial.wait_for_replicas()  # without them, the cluster may have to wait for the nodes that fail

@@ -29,7 +29,7 @@ class Identity(Value, frozen=True, kw_only=True):
     store_generation: int = 1
 
 
-class Replica(Value, frozen=True, kw_only=True):
+class SavedCluster(Value, frozen=True, kw_only=True):
     """The cluster's nodes and settings as last read from the store, kept on disk for the next start."""
 
     cluster_id: str
@@ -80,23 +80,23 @@ def load_identity(file_paths: FilePaths) -> Identity | None:
         raise Refused([error("identity_damaged", where=str(file_paths.identity), problem=problem)]) from problem
 
 
-def load_replica(file_paths: FilePaths, identity: Identity) -> Replica:
+def load_saved_cluster(file_paths: FilePaths, identity: Identity) -> SavedCluster:
     """Load the saved cluster configuration.
 
     Raises Refused if replica.json is corrupt or belongs to another cluster.
     """
     try:
-        replica = decode(file_paths.replica.read_bytes(), Replica, str(file_paths.replica))
+        saved = decode(file_paths.saved_cluster.read_bytes(), SavedCluster, str(file_paths.saved_cluster))
     except (Damaged, OSError) as problem:
-        raise Refused([error("replica_damaged", where=str(file_paths.replica), problem=problem)]) from problem
-    if replica.cluster_id != identity.cluster_id:
-        where, own = str(file_paths.replica), identity.cluster_id
-        raise Refused([error("foreign_data", where=where, file=where, other=replica.cluster_id, cluster=own)])
-    return replica
+        raise Refused([error("replica_damaged", where=str(file_paths.saved_cluster), problem=problem)]) from problem
+    if saved.cluster_id != identity.cluster_id:
+        where, own = str(file_paths.saved_cluster), identity.cluster_id
+        raise Refused([error("foreign_data", where=where, file=where, other=saved.cluster_id, cluster=own)])
+    return saved
 
 
-def save_replica(file_paths: FilePaths, replica: Replica) -> None:
+def save_cluster(file_paths: FilePaths, saved: SavedCluster) -> None:
     """Save the cluster configuration for the next start, if it has changed."""
-    data = encode(replica)
-    if not file_paths.replica.exists() or file_paths.replica.read_bytes() != data:
-        write_file(file_paths.replica, data)
+    data = encode(saved)
+    if not file_paths.saved_cluster.exists() or file_paths.saved_cluster.read_bytes() != data:
+        write_file(file_paths.saved_cluster, data)

@@ -12,18 +12,20 @@ from pathlib import Path
 from quorate.adapters.sealing import read_keyring_file
 from quorate.files import key_names
 from quorate.model.problems import Problem, error
-from quorate.node.config.identity import Identity, Replica
+from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.ports.secret_keys import CannotOpen
 
 
-def check_files(file_paths: FilePaths, identity: Identity, replica: Replica) -> tuple[Problem, ...]:
+def check_files(file_paths: FilePaths, identity: Identity, saved: SavedCluster) -> tuple[Problem, ...]:
     """Return the problems of this node's files, except the identity and node list that the caller has loaded."""
     found: list[Problem] = []
-    if identity.node not in {spec.node for spec in replica.nodes}:
+    if identity.node not in {spec.node for spec in saved.nodes}:
         where = str(file_paths.identity)
         found.append(
-            error("node_not_listed", where=where, identity=where, number=identity.node, replica=file_paths.replica)
+            error(
+                "node_not_listed", where=where, identity=where, number=identity.node, replica=file_paths.saved_cluster
+            )
         )
     found += _check_heartbeat_key(file_paths.heartbeat_key)
     found += _check_secret_keys(file_paths.secret_keys)

@@ -38,7 +38,7 @@ class FilePaths:
         """The file that says which node of which cluster this machine is."""
         self.cluster_formed: Final = self.state / "formed"
         """A marker that the store has had content. If it exists, a missing data directory means data loss."""
-        self.replica: Final = self.state / "replica.json"
+        self.saved_cluster: Final = self.state / "replica.json"
         """The cluster's nodes and settings as last read. A starting node uses them until the store responds."""
         self.database_copy: Final = self.state / "copy.tar"
         """A snapshot of the store as last read. The administrator can read it while the node is down."""

@@ -20,7 +20,7 @@ from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.log_end import UnreadableLog, has_taken_other_id, read_log_end
 from quorate.adapters.etcd.messages import Member
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, command, find_binary
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.timings import PROFILES, Timings
 from quorate.core.membership.etcd_versions import etcd_versions, step_problems
 from quorate.core.quorum.votes import MAX_VOTERS
@@ -151,7 +151,7 @@ class LocalMember:
         self._may_vote = may_vote
         self._may_start = may_start
         self._on_archived = on_archived
-        self._is_abandoned = context.replica.abandoned
+        self._is_abandoned = context.saved_cluster.abandoned
         self._missed = 0
         self._ended = False
         """True once the sentinel has been told not to restart the removed member."""
@@ -211,7 +211,7 @@ class LocalMember:
             self.data_dir,
             initial,
             cluster=self._identity.cluster_id,
-            timings=PROFILES[self._context.replica.cluster.profile],
+            timings=PROFILES[self._context.saved_cluster.cluster.profile],
             tls=MemberTls(pki / "node.pem", pki / "node.key", pki / "node-ca.pem"),
             new=new,
         )
@@ -259,7 +259,7 @@ class LocalMember:
             view.position if self._is_place_free() else (view.authority.voters, view.node_intent(self._identity.node))
         )
 
-    async def _advance(self, known: Known[NodeSpec]) -> str:
+    async def _advance(self, known: Versioned[NodeSpec]) -> str:
         """Take the next step toward this node's vote. Return why there is nothing to do, or ""."""
         spec = known.record
         members = await self._etcd_client.members(timeout_s=self._etcd_client.brief_s)
@@ -356,6 +356,6 @@ class LocalMember:
             for m in sorted(members, key=lambda member: member.id)
         )
 
-    async def _record(self, known: Known[NodeSpec], spec: NodeSpec) -> bool:
+    async def _record(self, known: Versioned[NodeSpec], spec: NodeSpec) -> bool:
         key = f"{keys.SPEC_NODE}{spec.node}"
         return (await self._store.commit([Unchanged(key, known.revision)], [Put(key, encode(spec))])).succeeded

@@ -177,7 +177,7 @@ class MemberHealthTask:
         return (
             self._answers == (revision, revision)
             and self._now() < min(self._answered_at + QUIET_INTERVAL_S, self._compare_at)
-            and context.replica_age_s() < CHECK_INTERVAL_S
+            and context.cache_age_s() < CHECK_INTERVAL_S
             and not (context.report is None or context.report.silent)
         )
 

@@ -73,7 +73,7 @@ class MemberVersionTask:
                 await self._look_at_program()
             if self._is_unsettled():
                 self._ask_at_s = now_s
-        if context.replica_updated_at and (pid not in {0, self._asked_pid} or now_s >= self._ask_at_s):
+        if context.cache_updated_at and (pid not in {0, self._asked_pid} or now_s >= self._ask_at_s):
             self._ask_at_s = now_s + QUIET_INTERVAL_S
             await self._ask_own_member(pid)
             await self._ask_quorum_resource()

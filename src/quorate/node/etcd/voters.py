@@ -12,7 +12,7 @@ from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Member
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
 from quorate.core.quorum import votes
 from quorate.core.quorum.light_witness_view import gives_up_vote, is_evicted_and_down, loses_member
@@ -200,7 +200,7 @@ class VoterTask:
             await self._context.store.commit(guards, [Delete(keys.FORCED)])
 
     async def _record(
-        self, key: str, known: Known[QuorumSpec] | Known[NodeSpec] | None, value: QuorumSpec | NodeSpec
+        self, key: str, known: Versioned[QuorumSpec] | Versioned[NodeSpec] | None, value: QuorumSpec | NodeSpec
     ) -> None:
         coordinator = self._context.view.authority.coordinator
         if coordinator is None:

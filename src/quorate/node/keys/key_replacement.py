@@ -15,7 +15,7 @@ import contextlib
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Final
 
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.lease_alone import ALONE_LEASE_S, depends_on_database
 from quorate.core.key_replacement import (
     KeysContradict,
@@ -111,7 +111,7 @@ class KeyReplacementTask:
             await self._take_newer(works=False)  # no timeout: all processes must get the same keys
         self._asked()
         while True:
-            silent = self._context.replica_age_s() >= SILENT_S
+            silent = self._context.cache_age_s() >= SILENT_S
             try:
                 await self.check(silent=silent)
             except StoreError:
@@ -198,7 +198,7 @@ class KeyReplacementTask:
             return True
         return report.lease_until - report.now > ALONE_LEASE_S / 2
 
-    async def _take_missed_step(self, known: Known[KeyChange]) -> None:
+    async def _take_missed_step(self, known: Versioned[KeyChange]) -> None:
         """Take the steps that this node has missed, although the store says that all nodes have taken them.
 
         If no other node has newer keys, the record is wrong and the replacement starts over.

@@ -11,7 +11,7 @@ import datetime as dt
 from quorate.adapters import pki
 from quorate.files import key_names
 from quorate.model.problems import Refused, error
-from quorate.node.config.identity import load_identity, load_replica, write_file
+from quorate.node.config.identity import load_identity, load_saved_cluster, write_file
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_renewal import renewal_reason
 from quorate.node.keys.node_certificate import certificate_names, issue_node_certificate
@@ -24,7 +24,7 @@ def renew_certificate(file_paths: FilePaths, *, always: bool) -> str:
     node, or if its files cannot be read or written.
     """
     identity = load_identity(file_paths)
-    nodes = load_replica(file_paths, identity).nodes if identity is not None else ()
+    nodes = load_saved_cluster(file_paths, identity).nodes if identity is not None else ()
     spec = next((node for node in nodes if identity is not None and node.node == identity.node), None)
     if spec is None:
         raise Refused([error("not_a_node", where=str(file_paths.identity))])

@@ -165,7 +165,9 @@ class LightWitnessTask:
         self._why = why
 
     async def _step(self) -> float:
-        await self._context.replica_file.settled()  # after a restart, this node must know the witness that it has used
+        await (
+            self._context.saved_cluster_file.settled()
+        )  # after a restart, this node must know the witness that it has used
         spec, temporary_member = self._context.quorum_spec, self._temporary_member
         kind = light_kind(spec)
         if not temporary_member.nothing_runs and (temporary_member.replaced_node is None or kind is None):
@@ -200,7 +202,7 @@ class LightWitnessTask:
     async def _act(self, pair: MemberPair, now: float) -> bool:
         """Take the next step that is due. Return True if there was nothing to do and the store responds."""
         access, note_file = self._access, self._access.note_file
-        if pair.leads and not self._context.replica_updated_at:
+        if pair.leads and not self._context.cache_updated_at:
             return False  # the desired record depends on the store, which has not been read yet
         witness_inputs = self._witness_inputs(pair, now)
         if note_file.note.removing and pair.leads and pair.voters == "alone":
@@ -286,7 +288,7 @@ class LightWitnessTask:
         """Return True if this node no longer uses a light witness, and has saved that on its disk."""
         if self._context.quorum_spec.model == "light_witness" or self._temporary_member.replaced_node is not None:
             return False
-        return self._context.replica_file.saved.quorum.model != "light_witness"
+        return self._context.saved_cluster_file.saved.quorum.model != "light_witness"
 
     # ---------------------------------------------------------------- reporting
 

@@ -256,7 +256,7 @@ class QuorumResourceTask:
         )
 
     def _argv(self, own: NodeSpec, spec: QuorumSpec) -> tuple[str, ...]:
-        pki, timings = self._context.file_paths.pki, PROFILES[self._context.replica.cluster.profile]
+        pki, timings = self._context.file_paths.pki, PROFILES[self._context.saved_cluster.cluster.profile]
         peer = f"{own.fabric_address}:{own.quorum_peer_port}"
         listed = tuple(
             (m.name or MEMBER_NAME, m.peerURLs[0].removeprefix("https://"))

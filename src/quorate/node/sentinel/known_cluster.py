@@ -14,7 +14,7 @@ from quorate.node.config.paths import FilePaths
 
 
 @dataclass(frozen=True, slots=True)
-class KnownCluster:
+class StartupConfig:
     """The cluster's timings and the addresses of its nodes, as this node last saved them."""
 
     node: int
@@ -26,18 +26,18 @@ class KnownCluster:
     fabric_addresses: dict[int, str]
 
     @staticmethod
-    def read(file_paths: FilePaths) -> KnownCluster:
+    def read(file_paths: FilePaths) -> StartupConfig:
         """Read the files of this node. Raises OSError, ValueError, KeyError, TypeError or AttributeError."""
         node = int(json.loads(file_paths.identity.read_text())["node"])
-        replica = json.loads(file_paths.replica.read_text())
-        settings = settings_of_mapping(replica["cluster"])
-        nodes = {int(spec["node"]): spec for spec in replica["nodes"]}
-        quiet = set(replica.get("networks_without_heartbeats", ()))
+        saved = json.loads(file_paths.saved_cluster.read_text())
+        settings = settings_of_mapping(saved["cluster"])
+        nodes = {int(spec["node"]): spec for spec in saved["nodes"]}
+        quiet = set(saved.get("networks_without_heartbeats", ()))
         addresses = {
             n: {name: at for name, at in spec["addresses"].items() if name not in quiet} for n, spec in nodes.items()
         }
         locations = {n: NodeLocation(str(spec.get("site", "")), addresses[n]) for n, spec in nodes.items()}
-        return KnownCluster(
+        return StartupConfig(
             node=node,
             timings=settings.timings(),
             paces=paces_of(settings, node, locations),

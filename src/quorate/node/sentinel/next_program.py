@@ -22,7 +22,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import harden, log, lose_priority
 from quorate.node.sentinel import hand_over
 from quorate.node.sentinel.hand_over import BadHandOver, HandOver
-from quorate.node.sentinel.known_cluster import KnownCluster
+from quorate.node.sentinel.known_cluster import StartupConfig
 from quorate.node.sentinel.loop import SentinelLoop
 from quorate.node.sentinel.processes import ENDING_SIGNALS, end_with_parent
 from quorate.runtime.own_programs import python_module
@@ -177,7 +177,7 @@ def take_over(file_paths: FilePaths, descriptor: int) -> HandOver:
 
 def try_state(file_paths: FilePaths, now: float) -> None:
     """Dry-run a resume from the saved state, to prove that this release can take over. Raise if it cannot."""
-    state, known = read_state(file_paths), KnownCluster.read(file_paths)
+    state, known = read_state(file_paths), StartupConfig.read(file_paths)
     loop = SentinelLoop(
         known.node,
         known.timings,

@@ -37,7 +37,7 @@ from quorate.node.sentinel.hand_over import EndOfNode, HandOver, Settings
 from quorate.node.sentinel.heartbeat_sockets import AddressAnnouncer, HeartbeatSockets
 from quorate.node.sentinel.holdings import HandleRegistry, boot_id
 from quorate.node.sentinel.holdings_server import HandlesServer
-from quorate.node.sentinel.known_cluster import KnownCluster
+from quorate.node.sentinel.known_cluster import StartupConfig
 from quorate.node.sentinel.loop import Output, Send, SentinelLoop
 from quorate.node.sentinel.next_program import CONTINUE, TRY, NextProgram, take_over, try_state
 from quorate.node.sentinel.node_processes import NodeProcesses
@@ -90,7 +90,7 @@ class Sentinel:
         self._options = options
         self._lock = lock
         self._previous = previous
-        known = KnownCluster.read(file_paths)
+        known = StartupConfig.read(file_paths)
         self.node = known.node
         file_paths.hosts.mkdir(parents=True, exist_ok=True)
         boot = boot_id(file_paths.boot_id)
@@ -574,7 +574,7 @@ def main() -> int:
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as problem:
         log(f"the node was not started: {type(problem).__name__}: {problem}")
         log(
-            f"{file_paths.settings}, {file_paths.identity}, {file_paths.replica} or another file of this node is "
+            f"{file_paths.settings}, {file_paths.identity}, {file_paths.saved_cluster} or another file of this node is "
             f"damaged"
         )
         log("restore the file from a backup of this node; nothing was changed or deleted")

@@ -43,7 +43,7 @@ from quorate.schema.validation import MachineFacts
 
 if TYPE_CHECKING:
     from quorate.control.events.stream import EventBus
-    from quorate.control.execution.context import ReplicaChanges
+    from quorate.control.execution.context import CacheChanges
     from quorate.control.execution.resource_types import TypeCatalogue
 
 ASK_AGAIN_S = 0.3
@@ -70,7 +70,7 @@ class ApiContext:
         self._context = context
         self.node, self.view, self.store = context.node, context.view, context.store
         self.prevents_quorum = context.prevents_quorum
-        self.leads, self.replica_age_s = context.leads, context.replica_age_s
+        self.leads, self.cache_age_s = context.leads, context.cache_age_s
         self.wall_time, self.wall_time_s = context.wall_time, context.wall_time_s
         self.measurements = context.measurements
         self.agents = agents
@@ -99,7 +99,7 @@ class ApiContext:
         return self.event_bus
 
     @property
-    def changes(self) -> ReplicaChanges:
+    def changes(self) -> CacheChanges:
         """The cache's change notifications, for code that waits for a change."""
         return self.events
 
@@ -127,7 +127,7 @@ class ApiContext:
         """Return the user or node that has this public key."""
         context = self._context
         read = {known: user.record for known, user in self.view.users.items()}
-        users = read if self.view.cluster is not None else context.replica.users
+        users = read if self.view.cluster is not None else context.saved_cluster.users
         return caller_with_key(key, context.nodes(), users, context.wall_time_s())
 
     def report(self) -> Report | None:

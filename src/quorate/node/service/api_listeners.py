@@ -66,7 +66,7 @@ class ApiListeners:
         server_type, tls_paths, bus_type = await in_thread(_load_server)
         context, api = self._context, self._api
         api.event_bus = bus_type(secrets.token_hex(4))
-        if context.replica_updated_at:
+        if context.cache_updated_at:
             with context.supervisor.contained("events"):
                 api.event_bus.observe(context.view, context.wall_time(), None)  # start from the current state
         self._server = server_type()

@@ -194,7 +194,7 @@ class BackgroundTasks:
             "member age": self.member_age.run,
             "member health": self.member_health.run,
             "shared keys": self.shared_keys.run,
-            "node list": context.replica_file.run,
+            "node list": context.saved_cluster_file.run,
         }
         others: dict[str, Callable[[], Awaitable[None]]] = {
             "networks": self.networks.run,
@@ -248,7 +248,7 @@ class BackgroundTasks:
         from quorate.control.backup.backup import pack
 
         view = self._context.view
-        cluster = view.cluster.record if view.cluster is not None else self._context.replica.cluster
+        cluster = view.cluster.record if view.cluster is not None else self._context.saved_cluster.cluster
         name, at = self._context.own_spec().name, self._context.wall_time()
         return await in_thread(pack, snapshot, cluster, name, at, "", "this node's copy")
 

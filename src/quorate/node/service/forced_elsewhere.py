@@ -23,8 +23,10 @@ def abandon_replaced_database(context: NodeContext) -> bool:
     context.send_to_sentinel(MemberProgress(None, in_use=False, led=False))
     nodes = tuple(replace(spec, votes=int(spec.node in newer), vote_pending=False) for spec in context.nodes())
     quorum = replace(context.quorum_spec, votes=0, vote_pending=False)
-    context.replica = replace(context.replica, nodes=nodes, quorum=quorum, epoch=max(newer.values()), abandoned=True)
-    context.replica_file.update(context.replica)
+    context.saved_cluster = replace(
+        context.saved_cluster, nodes=nodes, quorum=quorum, epoch=max(newer.values()), abandoned=True
+    )
+    context.saved_cluster_file.update(context.saved_cluster)
     return True
 
 

@@ -29,7 +29,7 @@ class HeartbeatIntervals:
 
     def _use(self) -> channel.Pace:
         context, view = self._context, self._context.view
-        cluster = view.cluster.record if view.cluster else context.replica.cluster
+        cluster = view.cluster.record if view.cluster else context.saved_cluster.cluster
         quiet = context.quiet_networks()
         paces = heartbeat_intervals_of(cluster, context.node, context.nodes(), quiet)
         membership = context.membership

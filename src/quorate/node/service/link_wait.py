@@ -42,7 +42,7 @@ class LinkWait:
     ) -> None:
         self.missing: tuple[str, ...] = ()
         """The names of the networks for which the node waits now."""
-        quiet = context.replica.networks_without_heartbeats
+        quiet = context.saved_cluster.networks_without_heartbeats
         self._addresses = {name: at for name, at in context.own_spec().addresses.items() if name not in quiet}
         self._timeout_s = context.settings.link_wait_s
         self._working = working

@@ -13,7 +13,7 @@ from quorate.core.network.discovery import timings_of
 from quorate.model.base import replace
 from quorate.model.etcd_versions import EtcdReport
 from quorate.model.problems import Refused
-from quorate.node.config.identity import load_identity, load_replica
+from quorate.node.config.identity import load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load
 from quorate.node.context import NodeContext, key_prefix
@@ -39,18 +39,16 @@ def load_context(file_paths: FilePaths) -> NodeContext:
     identity = load_identity(file_paths)
     if identity is None:
         raise Refused([])
-    replica = load_replica(file_paths, identity)
-    log.set_level(settings.log_level, replica.cluster.log_level)
+    saved = load_saved_cluster(file_paths, identity)
+    log.set_level(settings.log_level, saved.cluster.log_level)
     membership = Membership(
         identity.node,
-        timings_of(replica.cluster),
+        timings_of(saved.cluster),
         boot_id=file_paths.boot_id.read_text() if file_paths.boot_id.exists() else "",
         new_incarnation=lambda: f"{identity.node}.{secrets.token_hex(6)}",
         now=boot_time_s(),
     )
-    etcd_client = EtcdClient(
-        (), tls=tls_context(file_paths.pki), connect_s=timings_of(replica.cluster).connect_timeout_s
-    )
+    etcd_client = EtcdClient((), tls=tls_context(file_paths.pki), connect_s=timings_of(saved.cluster).connect_timeout_s)
     etcd = EtcdStore(etcd_client, generation=identity.store_generation)
     prevents_quorum = os.environ.get(PREVENT_QUORUM, "").casefold() in {"1", "true", "yes"}
     membership.may_form = not prevents_quorum
@@ -64,7 +62,7 @@ def load_context(file_paths: FilePaths) -> NodeContext:
         file_paths,
         settings,
         identity,
-        replica,
+        saved,
         membership,
         ClusterView(),
         etcd_client,

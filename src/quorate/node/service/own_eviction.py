@@ -47,7 +47,7 @@ class OwnEviction:
         if self.unlisted:
             self._end_unlisted_node()
         elif destroyed_suffix(self._context) and not self._shutdown.under_way:
-            name = context.replica.cluster.name
+            name = context.saved_cluster.cluster.name
             log.warning(
                 "cluster destroyed", detail=f"cluster {name} is being destroyed; this node stops and keeps its files"
             )
@@ -74,7 +74,7 @@ class OwnEviction:
             self.evicted(eviction.record)
         elif not self._has_reported:
             self._has_reported = True
-            name = context.replica.cluster.name
+            name = context.saved_cluster.cluster.name
             log.warning(
                 "node not listed",
                 detail=f"cluster {name} does not list this node, and does not say that it was evicted; it takes no "
@@ -90,7 +90,7 @@ class OwnEviction:
             return
         self._has_reported = True
         context = self._context
-        name = context.replica.cluster.name
+        name = context.saved_cluster.cluster.name
         evicted = f"this node, {record.name}, was evicted from cluster {name} at {record.at}"
         by = (record.author or "somebody") + (f" ({record.reason})" if record.reason else "")
         log.warning(

@@ -38,7 +38,7 @@ class PeerEndpoints:
             {spec.node: {n: a for n, a in spec.addresses.items() if n not in quiet} for spec in nodes},
             {spec.node: spec.fabric_address for spec in nodes},
             metrics(view),
-            context.replica.cluster.route_history_length,
+            context.saved_cluster.cluster.route_history_length,
         )
         if peers != self._last_sent and context.connected:
             self._last_sent = peers
@@ -50,7 +50,7 @@ class PeerEndpoints:
         context = self._context
         heard = {one.peer.node for one in context.heard() if not one.silent}
         silent_nodes = frozenset(spec.node for spec in context.nodes()) - heard - {context.node}
-        searches = not context.replica_updated_at or context.replica_age_s() >= SEARCH_AFTER_S
+        searches = not context.cache_updated_at or context.cache_age_s() >= SEARCH_AFTER_S
         working = working_members(context.known_epoch, context.heard()) if searches else frozenset()
         replaced = frozenset(one.peer.node for one in on_older_timeline(context.known_epoch, context.heard()))
         if (silent_nodes, working, replaced) != (self._silent_nodes, self._working, self._replaced):

@@ -9,7 +9,7 @@ from quorate.core.network.discovery import networks_without_heartbeats
 from quorate.model import keys
 from quorate.model.base import LocalValue
 from quorate.model.records import WatchBatch
-from quorate.node.config.identity import Replica
+from quorate.node.config.identity import SavedCluster
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import LocalMember
 from quorate.node.log import log
@@ -49,7 +49,7 @@ class Reactions(LocalValue):
     def changed(self, batch: WatchBatch | None) -> None:
         """React to store changes. `batch` is None after a full reload of the store."""
         if batch is not None and not batch.changes:  # only a progress notification
-            self.context.replica_updated_at = boot_time_s()
+            self.context.cache_updated_at = boot_time_s()
             self.run_loop.look()
             return
         if batch is None:
@@ -58,7 +58,7 @@ class Reactions(LocalValue):
                 self.run_loop.spawn(self.member.start())
             self.hosts.start(self.run_loop.tasks)
         self.hosts.notices.changed(None if batch is None else (change.key for change in batch.changes))
-        self.context.replica_updated_at = boot_time_s()
+        self.context.cache_updated_at = boot_time_s()
         self.decisions.clear_stopping()
         if self.decisions.being_stopped and not self.shutdown.under_way:
             self.run_loop.spawn(self.shutdown.run())  # a previous daemon of this incarnation began the stop
@@ -69,10 +69,10 @@ class Reactions(LocalValue):
             if batch is None or any(_affects_nodes(change.key) for change in batch.changes):
                 self.intervals.check()
                 self.peers.announce()
-                self._save_replica()
+                self._save_cluster()
         self.run_loop.step()
 
-    def _save_replica(self) -> None:
+    def _save_cluster(self) -> None:
         """Save what the daemon must know at its next start, before it can read the store."""
         context, view = self.context, self.context.view
         if (
@@ -82,7 +82,7 @@ class Reactions(LocalValue):
         ):
             return
         log.set_level(context.settings.log_level, view.cluster.record.log_level)
-        context.replica = Replica(
+        context.saved_cluster = SavedCluster(
             cluster_id=context.identity.cluster_id,
             cluster=view.cluster.record,
             nodes=tuple(known.record for _, known in sorted(view.nodes.items())),
@@ -91,7 +91,7 @@ class Reactions(LocalValue):
             networks_without_heartbeats=networks_without_heartbeats(view),
             epoch=view.authority.epoch,
         )
-        context.replica_file.update(context.replica)
+        context.saved_cluster_file.update(context.saved_cluster)
 
 
 def _affects_nodes(key: str) -> bool:

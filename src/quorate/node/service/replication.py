@@ -36,7 +36,7 @@ Listener = Callable[[WatchBatch | None], None]
 """A callback that runs after the cache has changed. Its argument is None after a full reload."""
 
 
-class Replication:
+class Watcher:
     """Keeps this node's cache up to date, and calls the `listeners` in order after each change."""
 
     def __init__(self, context: NodeContext, decisions: DaemonDecisions, listeners: tuple[Listener, ...]) -> None:
@@ -60,7 +60,7 @@ class Replication:
     async def _read_and_watch(self) -> None:
         """Read the whole store, then apply every change until the watch ends. Raises StoreError."""
         store, sent_at = self._context.store, boot_time_s()
-        snapshot = await store.read(prefixes=keys.REPLICA, timeout_s=self._timeout_s)
+        snapshot = await store.read(prefixes=keys.CACHED, timeout_s=self._timeout_s)
         self._timeout_s = READ_TIMEOUT_S
         if (schema := snapshot.get(keys.SCHEMA)) is None:
             await self.write_first_content()
@@ -103,7 +103,7 @@ class Replication:
 
         If this cluster's store had content before, the empty one is foreign or was wiped. Then only log a warning.
         """
-        file_paths, replica = self._context.file_paths, self._context.replica
+        file_paths, saved = self._context.file_paths, self._context.saved_cluster
         if file_paths.cluster_formed.exists():
             log.warning(
                 "replication",
@@ -114,13 +114,13 @@ class Replication:
             )
             await asyncio.sleep(FOREIGN_PAUSE_S)
             return
-        writes: list[Write] = [Put(keys.SCHEMA, SCHEMA), Put(keys.SPEC_CLUSTER, encode(replica.cluster))]
-        for spec in replica.nodes:
+        writes: list[Write] = [Put(keys.SCHEMA, SCHEMA), Put(keys.SPEC_CLUSTER, encode(saved.cluster))]
+        for spec in saved.nodes:
             writes.append(Put(f"{keys.SPEC_NODE}{spec.node}", encode(spec)))
             writes.append(Put(keys.name("node", spec.name), str(spec.node).encode()))
-        for network in named_at_creation(replica.cluster, {}).values():  # the very first status must show them
+        for network in named_at_creation(saved.cluster, {}).values():  # the very first status must show them
             writes.append(Put(keys.SPEC_NETWORK + network.id, encode(network)))
             writes.append(Put(keys.name("network", network.name), network.id.encode()))
-        writes += [Put(keys.USER + key, encode(user)) for key, user in replica.users.items()]
-        writes += [Put(key, value) for key, value in replica.core_group.items()]
+        writes += [Put(keys.USER + key, encode(user)) for key, user in saved.users.items()]
+        writes += [Put(key, value) for key, value in saved.core_group.items()]
         await self._context.store.commit([Absent(keys.SCHEMA)], writes)

@@ -103,7 +103,7 @@ class RunLoop:
         Also report progress to the sentinel, which otherwise takes the daemon for hung.
         """
         while True:
-            if self._context.replica_updated_at:
+            if self._context.cache_updated_at:
                 self._decisions.clear_stopping()  # the write may have failed, and nothing else would repeat it
             now = boot_time_s()
             if self._decisions.needs_step(now) or now - self._stepped_at >= QUIET_STEP_S:
@@ -189,7 +189,7 @@ class RunLoop:
     async def _end_when_saved(self) -> None:
         with contextlib.suppress(TimeoutError):  # the next daemon hears the same heartbeats
             async with asyncio.timeout(self._context.timings.hang_limit_s):
-                await self._context.replica_file.settled()
+                await self._context.saved_cluster_file.settled()
         self.ended.set()
 
     def command_not_sent(self, spec: ResourceSpec, why: str) -> None:

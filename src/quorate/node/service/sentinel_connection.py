@@ -120,5 +120,5 @@ class SentinelMessages(LocalValue):
         self.peers.heard_changed()
         if report.lease_until:
             context.measurements.lease_left_s.note(max(0.0, report.lease_until - report.now), report.now)
-        if context.replica_updated_at and report.lease_until - report.now > context.timings.renew_margin_s:
+        if context.cache_updated_at and report.lease_until - report.now > context.timings.renew_margin_s:
             self.run_loop.lease_is_safe.set()

@@ -41,7 +41,7 @@ from quorate.node.service.peers import PeerEndpoints
 from quorate.node.service.problems import NodeProblems
 from quorate.node.service.program_requests import ProgramRequests
 from quorate.node.service.reactions import Reactions
-from quorate.node.service.replication import Replication
+from quorate.node.service.replication import Watcher
 from quorate.node.service.run_loop import RunLoop
 from quorate.node.service.sentinel_connection import SentinelConnection, SentinelMessages
 from quorate.node.service.shutdown import Shutdown
@@ -137,7 +137,7 @@ class Daemon:
             intervals=intervals,
             peers=self._peers,
         )
-        self._replication = Replication(
+        self._watcher = Watcher(
             context,
             decisions=decisions,
             listeners=(reactions.changed, self._background.changed),
@@ -173,7 +173,7 @@ class Daemon:
             essential = {
                 "sentinel messages": self._messages.receive(connection),
                 "progress": run_loop.step_regularly(),
-                "replication": self._replication.run(),
+                "replication": self._watcher.run(),
                 "quorum resource": self._quorum.run(),
                 "light witness": self._start_member_and_run_light_witness(),
             }

@@ -89,7 +89,7 @@ class Shutdown:
             await self._wait_for_others(timeout_s)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(STORE_TIMEOUT_S):
-                await context.replica_file.settled()
+                await context.saved_cluster_file.settled()
         restart = context.view.node_intent(context.node).restarting
         self._run_loop.end(stop_node=True, archive_state=destroyed_suffix(context), restart=restart)
 

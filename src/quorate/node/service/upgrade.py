@@ -94,7 +94,7 @@ class UpgradeTask:
             self._report_replacement()
             request = open_upgrade(context.view, context.node)
             is_new = request not in {"", context.membership.software.upgrade}  # a result may not be recorded yet
-            if is_new and context.replica_updated_at and next_upgrade(context.view) == context.node:
+            if is_new and context.cache_updated_at and next_upgrade(context.view) == context.node:
                 await self._carry_out(request)
             installed = context.membership.software.installed_version
             if context.settings.upgrade_automatically and installed not in {"", self._tried_version}:

@@ -33,7 +33,7 @@ from quorate.model.records import Put
 from quorate.model.resources.properties import check_value
 from quorate.model.users import MAX_DAYS, UserCertificate
 from quorate.model.versions import RELEASE
-from quorate.node.config.identity import Identity, Replica
+from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_signer import make_credentials, node_files
 from quorate.node.keys.key_files import first_keys, make_keys
@@ -73,7 +73,7 @@ class SetupOptions(LocalValue):
 
 def create_cluster(
     file_paths: FilePaths, options: SetupOptions, report: Report = lambda _: None
-) -> tuple[Replica, tuple[Problem, ...]]:
+) -> tuple[SavedCluster, tuple[Problem, ...]]:
     """Make this machine the first node of a new cluster. Return the cluster's records, and warnings.
 
     `report` receives the progress. Raises Refused with all problems, and then leaves no files on the machine.
@@ -86,17 +86,17 @@ def create_cluster(
         progress.go_on(network, min(10 + 5 * number, 45))
         problems += address_problems({network: address}) if options.check_addresses else []
     cluster_id = str(uuid.uuid4())
-    replica: Replica | None = None
+    saved: SavedCluster | None = None
     try:
-        replica = plan_cluster(options, cluster_id, ports)
+        saved = plan_cluster(options, cluster_id, ports)
     except Refused as refused:
         problems += refused.problems
-    if replica is None or has_errors(problems):
+    if saved is None or has_errors(problems):
         progress.fail()
         raise Refused(problems)
     progress.end(50)
     progress.start("create the keys", options.name)
-    node = replica.nodes[0]
+    node = saved.nodes[0]
     held = first_keys(make_keys(cluster_id, 1))
     key = pki.make_key()
     request = pki.make_request(key, node.name)
@@ -106,15 +106,15 @@ def create_cluster(
     own_key = pki.make_key()
     own_request = pki.make_request(own_key, ADMINISTRATOR)
     record = _first_user()
-    replica = replace(replica, nodes=(node,), users={pki.request_key_hash(own_request): record})
+    saved = replace(saved, nodes=(node,), users={pki.request_key_hash(own_request): record})
     progress.end(80)
     progress.start("write the files", options.node_name)
-    found(file_paths, NodeInstallation(identity, replica, node_files(credentials, key), ports))
+    found(file_paths, NodeInstallation(identity, saved, node_files(credentials, key), ports))
     users = pki.signing_authority(held.user_authorities, held.user_authority_key.encode())
     administrator = pki.Issued(pki.sign_user(users, own_request, record.name, record.expires_s), own_key)
     warnings = _save_administrator(held.node_authorities, administrator, options.name, node)
     progress.end(100)
-    return replica, warnings
+    return saved, warnings
 
 
 def _first_user() -> UserCertificate:
@@ -161,7 +161,7 @@ def option_problems(options: SetupOptions, nodes: Iterable[str]) -> list[Problem
     return problems + (_fabric_prefix(options, "", {})[1] if options.fabric else [])
 
 
-def plan_cluster(options: SetupOptions, cluster_id: str, ports: Mapping[str, int]) -> Replica:
+def plan_cluster(options: SetupOptions, cluster_id: str, ports: Mapping[str, int]) -> SavedCluster:
     """Return the records of the cluster and its first node. Raises Refused with all problems of the user's options."""
     problems = name_problems(options.name, "name") + name_problems(options.node_name, "node_name", host=True)
     if options.profile not in PROFILES:
@@ -195,7 +195,7 @@ def plan_cluster(options: SetupOptions, cluster_id: str, ports: Mapping[str, int
         client_port=ports["client_port"], peer_port=ports["peer_port"],
     )  # fmt: skip
     core_group = core_group_records(cluster, node, options.address) if options.address else {}
-    return Replica(cluster_id=cluster_id, cluster=cluster, nodes=(node,), core_group=core_group)
+    return SavedCluster(cluster_id=cluster_id, cluster=cluster, nodes=(node,), core_group=core_group)
 
 
 Interface = ipaddress.IPv4Interface | ipaddress.IPv6Interface

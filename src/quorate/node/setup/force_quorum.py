@@ -44,7 +44,7 @@ from quorate.model.problems import Refused, error
 from quorate.model.quorum.configuration import MEMBER_NAME, QUORUM_VOTER, ForcedQuorum
 from quorate.model.quorum.light_witness import next_record
 from quorate.model.records import Put, Unchanged, Write
-from quorate.node.config.identity import save_replica
+from quorate.node.config.identity import save_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load
 from quorate.node.context import key_prefix
@@ -123,13 +123,15 @@ def _prepare_start(file_paths: FilePaths, plan: Plan, view: ClusterView) -> None
         note_file.unlink(missing_ok=True)  # obsolete: this disk now has the cluster's data
         fsync_directory(note_file.parent)
     nodes = tuple(known.record for _, known in sorted(view.nodes.items()))
-    replica = replace(plan.replica, nodes=nodes, quorum=view.quorum_spec, epoch=view.authority.epoch, abandoned=False)
-    save_replica(file_paths, replica)
+    saved = replace(
+        plan.saved_cluster, nodes=nodes, quorum=view.quorum_spec, epoch=view.authority.epoch, abandoned=False
+    )
+    save_cluster(file_paths, saved)
 
 
 async def _claim_witness_record(file_paths: FilePaths, plan: Plan, say: Say) -> None:
     """Name this node in the light witness's record unconditionally, which blocks a lost node that starts alone."""
-    spec = plan.replica.quorum
+    spec = plan.saved_cluster.quorum
     kind = light_kind(spec)
     assert kind is not None
     cluster, node = plan.identity.cluster_id, plan.identity.node
@@ -199,7 +201,7 @@ class _Running(MutableState):
 @contextlib.asynccontextmanager
 async def _members(file_paths: FilePaths, plan: Plan, directory: Path, etcd: str) -> AsyncIterator[_Running]:
     """Run this node's member and the temporary members while the context is open."""
-    timings = PROFILES[plan.replica.cluster.profile]
+    timings = PROFILES[plan.saved_cluster.cluster.profile]
     peers: PeerList = ((member_name(plan.own.node), f"{plan.own.fabric_address}:{plan.own.peer_port}"),)
     tls = temporary_member_certificate(file_paths, plan.own, plan.replaced_nodes, directory / "pki")
     jobs = [(plan.own, file_paths.store / member_name(plan.own.node))]
@@ -228,7 +230,7 @@ async def _new_member(file_paths: FilePaths, plan: Plan, directory: Path, etcd: 
         draft,
         ((data_dir.name, f"{own.fabric_address}:{own.peer_port}"),),
         cluster=secrets.token_hex(8),  # with another cluster ID, etcd rejects all previous members
-        timings=PROFILES[plan.replica.cluster.profile],
+        timings=PROFILES[plan.saved_cluster.cluster.profile],
         tls=temporary_member_certificate(file_paths, own, (), directory / "pki"),
         new=True,
     )
@@ -311,7 +313,7 @@ async def _record_result(etcd_client: EtcdClient, plan: Plan, *, author: str, at
     etcd = EtcdStore(etcd_client, generation=plan.identity.store_generation)
     store = PrefixedStore(etcd, key_prefix(plan.identity.cluster_id))
     try:
-        snapshot = await store.read(prefixes=keys.REPLICA, timeout_s=10.0)
+        snapshot = await store.read(prefixes=keys.CACHED, timeout_s=10.0)
         view = ClusterView()
         view.reset(snapshot.position, snapshot.items)
         writes: list[Write] = []
@@ -341,7 +343,7 @@ async def _record_result(etcd_client: EtcdClient, plan: Plan, *, author: str, at
             writes.append(Put(keys.SPEC_QUORUM, encode(new_quorum_spec)))
         coordinator = view.authority.coordinator
         if coordinator is not None:
-            epoch = forced_epoch(max(coordinator.record.epoch, plan.replica.epoch), at_s)
+            epoch = forced_epoch(max(coordinator.record.epoch, plan.saved_cluster.epoch), at_s)
             leader = CoordinatorRecord(node=coordinator.record.node, epoch=epoch)
             writes.append(Put(keys.COORDINATOR, encode(leader)))
         lost = (*(spec.node for spec in plan.lost), *((QUORUM_VOTER,) if plan.quorum_lost else ()))
@@ -349,7 +351,7 @@ async def _record_result(etcd_client: EtcdClient, plan: Plan, *, author: str, at
         writes.append(Put(keys.FORCED, encode(forced)))
         guards = [Unchanged(keys.COORDINATOR, coordinator.revision)] if coordinator is not None else []
         committed = await store.commit(guards, writes, timeout_s=10.0)
-        snapshot = await store.read(prefixes=keys.REPLICA, timeout_s=10.0)
+        snapshot = await store.read(prefixes=keys.CACHED, timeout_s=10.0)
     except StoreError as problem:
         raise Refused([error("forced_quorum_not_written", problem=problem)]) from problem
     if not committed.succeeded:

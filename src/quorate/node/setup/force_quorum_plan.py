@@ -16,7 +16,7 @@ from quorate.model.base import LocalValue
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.quorum.configuration import LIGHT_KINDS
-from quorate.node.config.identity import Identity, Replica, load_identity, load_replica
+from quorate.node.config.identity import Identity, SavedCluster, load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.member import archived_directories, member_name, never_voted_file
 from quorate.node.etcd.member_age import blocked_member_file
@@ -27,7 +27,7 @@ class Plan(LocalValue):
     """The plan for a forced quorum: this node, and the voters that are declared lost."""
 
     identity: Identity
-    replica: Replica
+    saved_cluster: SavedCluster
     own: NodeSpec
     lost: tuple[NodeSpec, ...]
     quorum_lost: bool
@@ -73,17 +73,17 @@ def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> Plan:
         raise Refused([error("not_a_node", where=str(file_paths.identity))])
     problems: list[Problem] = []
     alone = lock_for_process(file_paths.sentinel_lock, 0.0)
-    replica = load_replica(file_paths, identity)
+    saved_cluster = load_saved_cluster(file_paths, identity)
     if alone is None:
         problems.append(error("node_runs"))
-    own = next((spec for spec in replica.nodes if spec.node == identity.node), None)
+    own = next((spec for spec in saved_cluster.nodes if spec.node == identity.node), None)
     data = file_paths.store / member_name(identity.node)
-    seed = _seed(data, own) if own is not None and replica.quorum.model != "disk_only" else None
+    seed = _seed(data, own) if own is not None and saved_cluster.quorum.model != "disk_only" else None
     if own is None or not (seed or (own.votes and data.is_dir())):
         problems.append(error("no_database_copy", where=str(data), node=identity.name))
-    lost, quorum_lost, named = _lost(replica, identity, without)
+    lost, quorum_lost, named = _lost(saved_cluster, identity, without)
     problems += named
-    light = replica.quorum.kind in LIGHT_KINDS
+    light = saved_cluster.quorum.kind in LIGHT_KINDS
     if not (lost or quorum_lost or seed or light or blocked_member_file(data).exists()):
         problems.append(error("nothing_to_force", node=identity.name))
     if problems or own is None:
@@ -93,7 +93,7 @@ def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> Plan:
     data_at_s = min(path.stat().st_mtime for path in written or [data])
     plan = Plan(
         identity,
-        replica,
+        saved_cluster,
         own,
         lost,
         quorum_lost,
@@ -120,18 +120,18 @@ def _seed(data: Path, own: NodeSpec) -> Path | None:
 
 
 def _lost(
-    replica: Replica, identity: Identity, without: tuple[str, ...]
+    saved_cluster: SavedCluster, identity: Identity, without: tuple[str, ...]
 ) -> tuple[tuple[NodeSpec, ...], bool, list[Problem]]:
     problems: list[Problem] = []
     named = {name.casefold() for name in without}
-    voters = [spec for spec in replica.nodes if spec.votes or spec.vote_pending]
+    voters = [spec for spec in saved_cluster.nodes if spec.votes or spec.vote_pending]
     others = [spec for spec in voters if spec.node != identity.node]
     if identity.name.casefold() in named:
         problems.append(error("lost_node_is_this_node", where="without", node=identity.name))
-    known = {spec.name.casefold() for spec in replica.nodes} | {"quorum"}
+    known = {spec.name.casefold() for spec in saved_cluster.nodes} | {"quorum"}
     problems += [unknown_name("node", name, known, "without") for name in without if name.casefold() not in known]
     unnamed = [spec.name for spec in others if spec.name.casefold() not in named]
-    quorum_votes = bool(replica.quorum.votes or replica.quorum.vote_pending)
+    quorum_votes = bool(saved_cluster.quorum.votes or saved_cluster.quorum.vote_pending)
     if quorum_votes and "quorum" not in named:
         unnamed.append("quorum")
     if unnamed:

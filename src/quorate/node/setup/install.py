@@ -19,7 +19,7 @@ from quorate.files.paths import fsync_directory, make_folder
 from quorate.model.base import LocalValue, encode
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.node.config import settings as node_settings
-from quorate.node.config.identity import Identity, Replica, load_identity, write_file
+from quorate.node.config.identity import Identity, SavedCluster, load_identity, write_file
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import ARCHIVE_PREFIX
 from quorate.node.config.settings import settings_text
@@ -46,7 +46,7 @@ class NodeInstallation(LocalValue):
     """The content of all files of a new node. `pki` maps the file names of `adapters.pki` to their content."""
 
     identity: Identity
-    replica: Replica
+    saved_cluster: SavedCluster
     pki: Mapping[str, bytes]
     ports: Mapping[str, int]
 
@@ -200,7 +200,7 @@ def _stage(staging: Path, installation: NodeInstallation) -> None:
     make_folder(staging.parent)
     staging.mkdir(mode=0o700)
     write_files(staging / "pki", installation.pki)
-    files = {"replica.json": encode(installation.replica), "identity.json": encode(installation.identity)}
+    files = {"replica.json": encode(installation.saved_cluster), "identity.json": encode(installation.identity)}
     write_files(staging, files)
 
 

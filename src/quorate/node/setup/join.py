@@ -21,7 +21,7 @@ from quorate.model.base import LocalValue
 from quorate.model.enrolment import EnrolmentAnswer, EnrolmentRequest
 from quorate.model.problems import Problem, Refused, error, has_errors, quoted
 from quorate.model.versions import LOWEST_RELEASE, RELEASE
-from quorate.node.config.identity import Identity, Replica
+from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load
 from quorate.node.etcd.release_check import check_etcd
@@ -92,8 +92,8 @@ def _install(file_paths: FilePaths, answer: EnrolmentAnswer, key: bytes, ports: 
         raise Refused([error("certificate_mismatch")])
     me = next(node for node in answer.nodes if node.node == answer.node)
     identity = Identity(cluster_id=answer.cluster.id, cluster_name=answer.cluster.name, node=answer.node, name=me.name)
-    replica = Replica(cluster_id=answer.cluster.id, cluster=answer.cluster, nodes=answer.nodes)
-    found(file_paths, NodeInstallation(identity, replica, node_files(answer.credentials, key), ports))
+    saved = SavedCluster(cluster_id=answer.cluster.id, cluster=answer.cluster, nodes=answer.nodes)
+    found(file_paths, NodeInstallation(identity, saved, node_files(answer.credentials, key), ports))
 
 
 def _network_form(networks: Mapping[str, str]) -> list[Problem]:

@@ -12,7 +12,7 @@ from typing import Final
 from quorate.files.unit_permissions import blocked_units
 from quorate.model.base import Value
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.node.config.identity import load_identity, load_replica
+from quorate.node.config.identity import load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state, archived_states
 from quorate.node.config.settings import load
@@ -60,9 +60,9 @@ def local_state(file_paths: FilePaths) -> LocalState:
         identity = load_identity(file_paths)
         if identity is not None:
             cluster, node, number = identity.cluster_name, identity.name, identity.node
-            replica = load_replica(file_paths, identity)
-            cluster = replica.cluster.name
-            node = next((spec.name for spec in replica.nodes if spec.node == number), node)
+            saved = load_saved_cluster(file_paths, identity)
+            cluster = saved.cluster.name
+            node = next((spec.name for spec in saved.nodes if spec.node == number), node)
     except Refused as refused:
         problems += refused.problems
     state = MachineState.NOT_CONFIGURED

@@ -16,7 +16,7 @@ from typing import Final
 from quorate.control.execution.read_context import utc_text
 from quorate.control.execution.secret_values import decrypt_secrets
 from quorate.core.alerts import AlertWatch, Phase, due_messages, surplus_alerts, with_result
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.model import keys
 from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.base import LocalValue, encode
@@ -35,7 +35,7 @@ QUIET_S: Final = 30.0
 """Seconds between reads of the problems while the store does not change. Some problems arise with time alone."""
 SHARE: Final = 0.02
 """The fraction of its time that this task may spend reading problems. No pause is longer than `QUIET_S`."""
-REPLICA_S: Final = 0.3
+CACHE_DELAY_S: Final = 0.3
 """Seconds until the cache has a newly written alert."""
 
 _Message = tuple[Alert, AlertReceiver, Phase]
@@ -93,7 +93,7 @@ class AlertTask:
                     continue
                 try:
                     if await self.look(asyncio.get_running_loop().time()):
-                        await asyncio.sleep(REPLICA_S)
+                        await asyncio.sleep(CACHE_DELAY_S)
                     self.send_due(deliveries)
                     await self.record_results()
                 except StoreError as problem:
@@ -171,7 +171,7 @@ class AlertTask:
                 self._recorded_revision = revision
             self._results = [result for result in self._results if result not in results]
 
-    async def _record(self, alert: Alert, known: Known[Alert] | None) -> int | None:
+    async def _record(self, alert: Alert, known: Versioned[Alert] | None) -> int | None:
         """Write an alert, if this node is still the coordinator. Return its revision, or None if it was not written."""
         coordinator = self._view.authority.coordinator
         if coordinator is None:
@@ -202,7 +202,7 @@ async def deliver(sender: AlertSender, secret_keys: SecretKeys, receiver: AlertR
 
 def cluster_name(context: NodeContext) -> str:
     """Return the cluster's name, even before the store has been read."""
-    return (context.view.cluster.record if context.view.cluster is not None else context.replica.cluster).name
+    return (context.view.cluster.record if context.view.cluster is not None else context.saved_cluster.cluster).name
 
 
 def message_of(cluster: str, alert: Alert, phase: Phase) -> AlertMessage:

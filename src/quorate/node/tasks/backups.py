@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.backup_files import remove_old_backups, scheduled_name, write_backup
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.backup_schedule import is_due
 from quorate.core.reasons import node_name
 from quorate.model import keys
@@ -47,7 +47,7 @@ class BackupTask:
         self._store = context.store
         self._take = take
         self._disk = DiskWork("the directory of scheduled backups", DISK_TIMEOUT_S)
-        self._last: tuple[Known[BackupStatus] | None, BackupStatus] | None = None
+        self._last: tuple[Versioned[BackupStatus] | None, BackupStatus] | None = None
         """The result of this node's last backup, and the stored record that it replaces."""
 
     async def run(self) -> None:

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from typing import Final, Literal
 
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.backup.checkpoint import CHUNK_BYTES, CheckpointState
@@ -87,8 +87,13 @@ class CheckpointWriter:
         self._node = node
 
     async def save(
-        self, resource: str, own: str, previous: Known[CheckpointState] | None, wanted: CheckpointState, content: bytes
-    ) -> Known[CheckpointState] | None:
+        self,
+        resource: str,
+        own: str,
+        previous: Versioned[CheckpointState] | None,
+        wanted: CheckpointState,
+        content: bytes,
+    ) -> Versioned[CheckpointState] | None:
         """Save `content` as the content of a checkpoint, and return the checkpoint's new record.
 
         Return None if another node changed the record, or if this node does not own the group any more. `wanted`
@@ -119,8 +124,8 @@ class CheckpointWriter:
         return await self._commit(resource, own, previous, state, [put(0), *deletions])
 
     async def record_problem(
-        self, resource: str, own: str, previous: Known[CheckpointState] | None, problem: str, needed_limit_kib: int
-    ) -> Known[CheckpointState] | None:
+        self, resource: str, own: str, previous: Versioned[CheckpointState] | None, problem: str, needed_limit_kib: int
+    ) -> Versioned[CheckpointState] | None:
         """Record why a checkpoint's files are not saved, and which limit would suffice. Raises StoreError.
 
         The previously saved content is kept.
@@ -131,8 +136,8 @@ class CheckpointWriter:
         )
 
     async def _note(
-        self, resource: str, own: str, previous: Known[CheckpointState] | None, state: CheckpointState
-    ) -> Known[CheckpointState] | None:
+        self, resource: str, own: str, previous: Versioned[CheckpointState] | None, state: CheckpointState
+    ) -> Versioned[CheckpointState] | None:
         if previous is not None and previous.record == state:
             return previous
         return await self._commit(resource, own, previous, state, [])
@@ -141,14 +146,14 @@ class CheckpointWriter:
         self,
         resource: str,
         own: str,
-        previous: Known[CheckpointState] | None,
+        previous: Versioned[CheckpointState] | None,
         state: CheckpointState,
         more: list[Write],
-    ) -> Known[CheckpointState] | None:
+    ) -> Versioned[CheckpointState] | None:
         guards = owner_guards(self._view, self._node, resource)
         if guards is None:
             return None
         key = keys.checkpoint(resource, own)
         current: Guard = guard(key, previous)
         done = await self._store.commit((*guards, current), (Put(key, encode(state)), *more), timeout_s=WRITE_TIMEOUT_S)
-        return Known(state, done.position.revision) if done.succeeded else None
+        return Versioned(state, done.position.revision) if done.succeeded else None

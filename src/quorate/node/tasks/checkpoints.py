@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.file_trees import TreeChanging, TreeTooLarge, read_tree, tree_metadata, write_tree
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.group_run import BringOnline
 from quorate.model.backup.checkpoint import Checkpoint, CheckpointState, FileTree
 from quorate.model.base import MutableState, field
@@ -61,7 +61,7 @@ class _WatchedTree(MutableState):
 
     As long as the group has the same assignment, the files on this node are the newest ones.
     """
-    state: Known[CheckpointState] | None = None
+    state: Versioned[CheckpointState] | None = None
     not_before_s: float = 0.0
     is_unsaved: bool = False
     """True if the last check found a change that is not in the store."""
@@ -175,7 +175,7 @@ class CheckpointTask:
                 with contextlib.suppress(TreeTooLarge):  # the problem is reported when the file tree must be saved
                     watched.seen = await watched.disk.run(lambda: tree_metadata(path))
             watched.token = command.token
-            watched.state = Known(stored.state, stored.revision) if stored.revision is not None else None
+            watched.state = Versioned(stored.state, stored.revision) if stored.revision is not None else None
 
     async def _read(self, own: str, point: Checkpoint) -> StoredCheckpoint:
         """Read a checkpoint from the store, retrying for `READ_TIMEOUT_S` if it does not respond."""
@@ -254,7 +254,7 @@ class CheckpointTask:
 
     async def _latest_record(
         self, resource: str, point: Checkpoint, watched: _WatchedTree
-    ) -> Known[CheckpointState] | None:
+    ) -> Versioned[CheckpointState] | None:
         """Return a checkpoint's newest known record: the one that this node wrote, or the one in the cache."""
         seen = self._view.checkpoints.get((resource, point.id))
         if watched.state is None or (seen is not None and seen.revision > watched.state.revision):
@@ -277,6 +277,6 @@ class CheckpointTask:
             watched.state = await self._writer.record_problem(spec.id, point.id, previous, why, needed_limit_kib)
 
 
-def _same_content(known: Known[CheckpointState] | None, stored: CheckpointState) -> bool:
+def _same_content(known: Versioned[CheckpointState] | None, stored: CheckpointState) -> bool:
     """Return True if the store still has the content that this node last saw there."""
     return stored.digest == (known.record.digest if known is not None else "")

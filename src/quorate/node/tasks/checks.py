@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 from typing import Final
 
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.check_judge import CheckJudge
 from quorate.model import keys
 from quorate.model.base import encode
@@ -54,7 +54,7 @@ class CheckTask:
                     await self._write(name, None, None)
                 await self._wake.wait()
 
-    async def _repeat(self, known: Known[CheckSpec], incarnation: str) -> None:
+    async def _repeat(self, known: Versioned[CheckSpec], incarnation: str) -> None:
         context, spec, loop = self._context, known.record, asyncio.get_running_loop()
         judge, targets = CheckJudge(context.view, spec, context.node, incarnation), CheckTargets(spec)
         asked = self._judges[judge] = asyncio.Event()
@@ -76,7 +76,7 @@ class CheckTask:
         finally:
             del self._judges[judge]
 
-    async def _write(self, name: str, spec: Known[CheckSpec] | None, result: CheckReport | None) -> None:
+    async def _write(self, name: str, spec: Versioned[CheckSpec] | None, result: CheckReport | None) -> None:
         """Write or delete a result. If that fails, the result is reported again after the next run of the check."""
         node, own = self._context.node, name.casefold()
         member, key = self._context.view.authority.members.get(node), keys.status_check(node, own)

@@ -11,7 +11,7 @@ import os
 from typing import Final
 
 from quorate.control.local_time import decision_time_at
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.drills import (
     Ending,
     active_drill,
@@ -112,7 +112,7 @@ class DrillTask:
         if await self._write(self._view.drills[drill.id], ended, intent):
             log.info("drill", detail=f"drill {drill.id} has ended: {ending.state} {ending.why}".strip())
 
-    async def _write(self, known: Known[Drill] | None, drill: Drill, intent: NodeIntent | None = None) -> bool:
+    async def _write(self, known: Versioned[Drill] | None, drill: Drill, intent: NodeIntent | None = None) -> bool:
         """Write the record of a drill and the intent of its node. Return False if something has changed meanwhile."""
         coordinator = self._view.authority.coordinator
         if coordinator is None:

@@ -14,7 +14,7 @@ import asyncio
 from collections.abc import Callable, Collection
 from typing import Final, TypeVar
 
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.incidents.planned_moves import MoveRecorder
 from quorate.core.incidents.recorder import IncidentRecorder
 from quorate.model import keys
@@ -91,7 +91,7 @@ class IncidentTask:
                 previous = known.record.total if known is not None else 0
                 self._context.measurements.moves += moves.total - previous
 
-    async def _write_record(self, key: str, made: V, known: Known[V] | None, surplus: list[str]) -> bool:
+    async def _write_record(self, key: str, made: V, known: Versioned[V] | None, surplus: list[str]) -> bool:
         """Write a record and delete the surplus ones, if this node is the coordinator. Return True if that was done.
 
         `known` is the record that is replaced.

@@ -96,7 +96,7 @@ class LocalAlertTask:
 
     def _trouble(self) -> str:
         """Return why ordinary alerts do not work, as a phrase to follow the node's name, or "" if they work."""
-        if not self._context.replica_updated_at or self._context.replica_age_s() >= SILENT_S:
+        if not self._context.cache_updated_at or self._context.cache_age_s() >= SILENT_S:
             return "has had no response from the cluster database"
         if self._cannot_record():
             return "has been unable to record alerts"
@@ -134,7 +134,7 @@ class LocalAlertTask:
         self._state = replace(self._state, alerts=tuple(alerts))
 
     def _receivers(self) -> list[AlertReceiver]:
-        if not self._context.replica_updated_at:
+        if not self._context.cache_updated_at:
             return self._copied or []
         return [known.record for known in self._context.view.alert_receivers.values()]
 
@@ -154,7 +154,7 @@ class LocalAlertTask:
                 await self._run.run(partial(write_file, self._paths.local_alerts, encode(state)))
                 self._in_run = state
         with contextlib.suppress(*_FILE_ERRORS):
-            if self._copied is None and self._state.alerts and not self._context.replica_updated_at:
+            if self._copied is None and self._state.alerts and not self._context.cache_updated_at:
                 await self._disk.run(self._read_copy)
         with contextlib.suppress(*_FILE_ERRORS):
             if (receivers := self._receivers()) != self._keys_read_for or self._state.alerts:

@@ -77,7 +77,7 @@ class LocalCopyTask:
         await self._check_archived()
         if self._view.cluster is None or self._view.position.revision <= self._copied_revision:
             return
-        snapshot = await self._store.read(prefixes=keys.REPLICA, timeout_s=READ_TIMEOUT_S)
+        snapshot = await self._store.read(prefixes=keys.CACHED, timeout_s=READ_TIMEOUT_S)
         archive = await self._pack(snapshot)
         await self._compare(snapshot)
         try:
@@ -98,7 +98,7 @@ class LocalCopyTask:
             return False
         if previous is None:
             return False
-        now = await self._store.read(prefixes=keys.REPLICA, timeout_s=READ_TIMEOUT_S)
+        now = await self._store.read(prefixes=keys.CACHED, timeout_s=READ_TIMEOUT_S)
         return lacks_changes(now, self._cluster_id, previous)
 
     async def _compare(self, now: Snapshot) -> None:

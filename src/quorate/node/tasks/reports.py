@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 from typing import TypeVar
 
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.records import Put, Unchanged, WatchBatch, guard
@@ -40,7 +40,7 @@ class Wake:
         self._event.clear()
 
 
-async def write_report(context: NodeContext, kind: keys.StatusKind, known: Known[V] | None, status: V) -> bool:
+async def write_report(context: NodeContext, kind: keys.StatusKind, known: Versioned[V] | None, status: V) -> bool:
     """Write one of this node's status records. Return False if another write came first. Raises StoreError.
 
     `known` is the last record of this kind. Nothing is written after an eviction, or if another process has become this

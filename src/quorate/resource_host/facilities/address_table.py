@@ -31,7 +31,7 @@ from quorate.sdk.facilities import HoldRefused
 from quorate.wire.lease_page import address_lifetime_s
 
 PROLONG_INTERVAL_S: Final = 2.0
-KNOWN_S: Final = 0.2
+MIN_CACHE_TTL_S: Final = 0.2
 """The minimum TTL of the cached interfaces and addresses."""
 READING_SHARE: Final = 0.05
 """The maximum fraction of time spent refreshing that cache, which is slow with hundreds of addresses."""
@@ -54,9 +54,9 @@ class AddressTable:
         self._lifetime_s = int(address_lifetime_s(0.0))
         self.neighbours = Neighbours()
         self._links: list[Link] = []
-        self._known: dict[InterfaceAddress, None] = {}
+        self._cached: dict[InterfaceAddress, None] = {}
         self._static_routes: list[StaticRoute] = []
-        self._known_until_s = 0.0
+        self._cached_until_s = 0.0
 
     def links(self) -> list[Link]:
         """Return the network interfaces of this node."""
@@ -66,7 +66,7 @@ class AddressTable:
     def addresses(self) -> list[InterfaceAddress]:
         """Return the IP addresses of this node."""
         self._read_again()
-        return list(self._known)
+        return list(self._cached)
 
     def routes_from(self, address: str) -> list[StaticRoute]:
         """Return the static routes that had this source address just before the addresses were last read."""
@@ -83,17 +83,17 @@ class AddressTable:
         A node can have hundreds of addresses that come online or are checked at the same time.
         """
         began_s = boot_time_s()
-        if began_s >= self._known_until_s:
+        if began_s >= self._cached_until_s:
             self._static_routes = static_routes() or []
             with self._lock:
-                self._links, self._known = self._routes().links(), dict.fromkeys(self._routes().addresses())
+                self._links, self._cached = self._routes().links(), dict.fromkeys(self._routes().addresses())
             ended_s = boot_time_s()
-            self._known_until_s = ended_s + max(KNOWN_S, (ended_s - began_s) / READING_SHARE)
+            self._cached_until_s = ended_s + max(MIN_CACHE_TTL_S, (ended_s - began_s) / READING_SHARE)
 
     def is_present(self, address: InterfaceAddress) -> bool:
         """Return True if this node has the address on this interface."""
         self._read_again()
-        return address in self._known
+        return address in self._cached
 
     def protect(self, address: str) -> None:
         """Protect an address with the packet filter. Raises HoldRefused."""
@@ -116,14 +116,14 @@ class AddressTable:
                 self._routes().keep_secondaries(address.interface_index)
             self._routes().add_address(address, self._lifetime_s)
             self._held[address] = on_loss
-        self._known[address] = None
+        self._cached[address] = None
 
     def remove(self, address: InterfaceAddress) -> None:
         """Remove an address from its interface, then from the packet filter. Raises OSError."""
         with self._lock:
             self._held.pop(address, None)
             self._routes().delete_address(address)
-        self._known.pop(address, None)
+        self._cached.pop(address, None)
         if self._guard is not None:
             with contextlib.suppress(GuardError):
                 self._guard.unprotect(address.address)
@@ -161,12 +161,12 @@ class AddressTable:
     def _handle_news(self, news: NetworkChange) -> None:
         match news:
             case LinkChanged(index, has_link):
-                self._known_until_s = 0.0
+                self._cached_until_s = 0.0
                 for address, on_loss in list(self._held.items()):
                     if index == address.interface_index and not has_link:
                         on_loss("its network interface has lost its link")
             case AddressRemoved(index, gone):
-                self._known_until_s = 0.0
+                self._cached_until_s = 0.0
                 for address in [one for one in self._held if (one.interface_index, one.address) == (index, gone)]:
                     with self._lock:
                         on_loss = self._held.pop(address)

@@ -18,7 +18,7 @@ from quorate.model.secret import Secret, resource_binding
 from quorate.model.secret_rule import secret_parts
 from quorate.ports.secret_keys import CannotOpen, SecretKeys
 from quorate.resource_host.facilities.of_resource import Facilities
-from quorate.resource_host.known_secrets import KnownSecrets
+from quorate.resource_host.known_secrets import SecretRegistry
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.lifecycle.program_reports import ProgramReports
@@ -53,7 +53,7 @@ class HostOfContext(Protocol):
 
     calls: CallTable
     secret_keys: SecretKeys
-    known_secrets: KnownSecrets
+    known_secrets: SecretRegistry
 
     def log(self, resource_id: str, level: LogLevel, text: str) -> None:
         """Send a line to the cluster log."""

@@ -18,7 +18,7 @@ from quorate.resources.postgresql.server import Server
 from quorate.resources.postgresql.setting import LoadedSetting
 from quorate.resources.postgresql.statements import PENDING
 from quorate.resources.postgresql.tls import START_SETTINGS
-from quorate.resources.postgresql.trial import fault_in, known_fault, trial_program
+from quorate.resources.postgresql.trial import fault_in, static_errors, trial_program
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 
@@ -156,7 +156,7 @@ class Changes:
     async def _load(self, wanted: Settings) -> None:
         tried = replace(wanted, data_folder=self._server.settings.data_folder)
         words, environment = trial_program(tried, Path(self._server.program))
-        fault = known_fault(tried) or fault_in((await self._server.run(*words, environment=environment)).output)
+        fault = static_errors(tried) or fault_in((await self._server.run(*words, environment=environment)).output)
         self.problem = fault and f"it keeps its previous settings, because PostgreSQL refuses the new ones: {fault}"
         if not fault:
             self._server.settings, _ = while_running(self._server.settings, wanted)

@@ -64,7 +64,7 @@ def trial_program(settings: Settings, server: Path) -> tuple[tuple[str, ...], di
     return shell_command(SCRIPT, str(server), settings.data_folder, *options), environment
 
 
-def known_fault(settings: Settings) -> str:
+def static_errors(settings: Settings) -> str:
     """Return the errors that a dry run cannot find, because they show only with standbys or real memory use."""
     given, faults = {name.lower(): value for name, value in settings.given.items()}, list[str]()
     for name, minimum in _MINIMUMS.items():
@@ -115,7 +115,7 @@ async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...
         end = await program.run()
         return end.status == 0, end.output.decode(errors="replace")
 
-    fault = known_fault(settings) or fault_in((await run(*words))[1])
+    fault = static_errors(settings) or fault_in((await run(*words))[1])
     if settings.initdb_options and not fault:  # with --show, initdb only parses its options
         works, output = await run(str(server.with_name("initdb")), *settings.initdb_options, "--show", "--pgdata=/")
         fault = "" if works else output.partition("\n")[0].removeprefix(f"{server.parent}/")

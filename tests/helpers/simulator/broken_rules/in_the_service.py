@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 
 from quorate.core.authority import purposes
 from quorate.core.authority.admission import Admissions
-from quorate.core.authority.authority_view import AuthorityView, Known
+from quorate.core.authority.authority_view import AuthorityView, Versioned
 from quorate.core.authority.cluster_formation import Formation
 from quorate.core.authority.connectivity import Remedy, Resign
 from quorate.core.authority.coordinator_handover import Handover
@@ -39,7 +39,7 @@ class RenewsWhileSuspected(Membership):
     def step(self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]) -> Step:
         known = view.members.get(self.node)
         if known is not None:
-            view.members[self.node] = Known(_unsuspected(known.record), known.revision)
+            view.members[self.node] = Versioned(_unsuspected(known.record), known.revision)
         return super().step(now, view, report, busy)
 
     @override
@@ -71,7 +71,7 @@ class AdoptsOldAnswers(Membership):
             for item in result.items if isinstance(result, Snapshot) else result.current:
                 if item.key.startswith(keys.MEMBER):
                     record = decode(item.value, MemberRecord)
-                    view.members[record.node] = Known(record, item.mod_revision)
+                    view.members[record.node] = Versioned(record, item.mod_revision)
         return renewal
 
 
@@ -147,11 +147,11 @@ class FormsRegardless(Formation):
 
     @staticmethod
     @override
-    def _allowed(context: StepContext, old: Known[MemberRecord] | None) -> str:
+    def _allowed(context: StepContext, old: Versioned[MemberRecord] | None) -> str:
         return "regardless"
 
     @override
-    def _suspect_and_wait(self, context: StepContext, old: Known[MemberRecord], boot_id: str) -> None:
+    def _suspect_and_wait(self, context: StepContext, old: Versioned[MemberRecord], boot_id: str) -> None:
         self._commit(context, old, "lease_over", boot_id, "regardless")
 
 
@@ -164,7 +164,7 @@ class ResignsToSilentNode(Handover):
         return Resign(min(not_heard)) if not_heard else super()._remedy(context, up)
 
     @override
-    def take_over(self, context: StepContext, known: Known[CoordinatorRecord], why: str) -> None:
+    def take_over(self, context: StepContext, known: Versioned[CoordinatorRecord], why: str) -> None:
         self._successor = 0  # the role is not handed to a named node, so any node may take it
         super().take_over(context, known, why)
 
@@ -274,10 +274,10 @@ class WaitsForOwnLease(Suspicions):
 
     @override
     def _advance(
-        self, suspicion: Suspicion, known: Known[MemberRecord], context: StepContext, *, takeover: bool
+        self, suspicion: Suspicion, known: Versioned[MemberRecord], context: StepContext, *, takeover: bool
     ) -> None:
         super()._advance(
-            suspicion, Known(replace(known.record, lease_ms=0), known.revision), context, takeover=takeover
+            suspicion, Versioned(replace(known.record, lease_ms=0), known.revision), context, takeover=takeover
         )
 
 

@@ -37,7 +37,7 @@ class Reader:
     view: ClusterView
     wall_s: float
 
-    def replica_age_s(self) -> float:
+    def cache_age_s(self) -> float:
         return 0.0
 
     def store_problems(self) -> tuple[Problem, ...]:

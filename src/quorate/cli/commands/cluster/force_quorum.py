@@ -71,7 +71,7 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
     data_at = datetime.fromtimestamp(plan.data_at_s, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
     if not (confirmed and session.as_json):
         lost = ", ".join(plan.names) or "none"
-        others = ", ".join(spec.name for spec in plan.replica.nodes if spec != plan.own) or "none"
+        others = ", ".join(spec.name for spec in plan.saved_cluster.nodes if spec != plan.own) or "none"
         print_problem(
             warning("voters_declared_lost", node=plan.own.name, cluster=name, voters=lost, at=data_at, others=others)
         )

@@ -140,7 +140,7 @@ def _check_installation(root: Path) -> dict[str, str]:
     from quorate.adapters.process.first_process import PERL
     from quorate.files.path_rights import change_problem
     from quorate.model.problems import Refused, error
-    from quorate.node.config.identity import load_identity, load_replica
+    from quorate.node.config.identity import load_identity, load_saved_cluster
     from quorate.node.config.integrity import check_files
     from quorate.node.config.paths import FilePaths
     from quorate.node.config.settings import load
@@ -155,7 +155,7 @@ def _check_installation(root: Path) -> dict[str, str]:
     unsafe = {file: reason for file in files if (reason := change_problem(file))}
     if unsafe:  # before anything is done that these files say
         raise Refused([error("node_file_unsafe", where=file, file=file, reason=why) for file, why in unsafe.items()])
-    problems = check_files(file_paths, identity, load_replica(file_paths, identity))
+    problems = check_files(file_paths, identity, load_saved_cluster(file_paths, identity))
     etcd = check_etcd_of_node(file_paths, settings, identity.name)
     problems += etcd.problems
     problems += () if os.access(PERL, os.X_OK) else (error("perl_missing", where=PERL, file=PERL),)

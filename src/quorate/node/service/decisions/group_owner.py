@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from quorate.core.authority import purposes
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import Answered, CommitRequest, Outcome
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_copy
@@ -387,5 +387,5 @@ class GroupOwner:
         self._status_sent = frozenset()
 
 
-def _same_but_intent(written: Known[GroupStatus] | None, status: GroupStatus) -> bool:
+def _same_but_intent(written: Versioned[GroupStatus] | None, status: GroupStatus) -> bool:
     return written is not None and replace(written.record, intent=status.intent) == status

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from quorate.core.authority import purposes
-from quorate.core.authority.authority_view import Known
+from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import CommitRequest
 from quorate.core.cluster_view import ClusterView
 from quorate.core.network.paths import PathState
@@ -80,7 +80,7 @@ def _status_request(
     view: ClusterView,
     node: int,
     kind: keys.StatusKind,
-    known: Known[Software] | Known[WatchdogStatus] | Known[PathsStatus] | Known[LapsesStatus] | None,
+    known: Versioned[Software] | Versioned[WatchdogStatus] | Versioned[PathsStatus] | Versioned[LapsesStatus] | None,
     ours: Value,
 ) -> CommitRequest | None:
     """Return the request that writes a status, or None if the store already has it."""

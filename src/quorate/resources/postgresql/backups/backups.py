@@ -283,7 +283,7 @@ class Backups:
             raise ResourceFailed(self._trouble or "no primary runs here; see `quorate status`")
         return self._keeper
 
-    async def _known(self) -> BackupRecord:
+    async def _read_record(self) -> BackupRecord:
         return (await self._record.read()).at(self._repository.location)
 
     async def _list(self, _: DatabaseJobRequest) -> DatabaseJob:
@@ -308,12 +308,12 @@ class Backups:
             return DatabaseJob()
         self._jobs.note(request.id, "archiving the newest commits")
         await (keeper := self._primary()).look(finds_gaps=True)
-        if not keeper.writes and not (await self._known()).timeline:
+        if not keeper.writes and not (await self._read_record()).timeline:
             return DatabaseJob()
         return DatabaseJob(archived_s=now_s(), reached=await keeper.archive(f"quorate-{request.id}"))
 
     async def _plan(self, request: DatabaseJobRequest) -> DatabaseJob:
-        choice = await self._restores.plan(await self._known(), request)
+        choice = await self._restores.plan(await self._read_record(), request)
         _, archived_s = await self._repository.newest_file(choice.backup.database, choice.history)
         return DatabaseJob(
             backups=(choice.backup.shown,),
@@ -327,7 +327,7 @@ class Backups:
             with contextlib.nullcontext() if request.target.is_newest else contextlib.suppress(ResourceFailed):
                 request = replace(request, must_reach=(await self._archive(request)).reached * request.target.is_newest)
         say = partial(self._jobs.note, request.id)
-        choice, found = await self._restores.beside_data(await self._known(), request, say)
+        choice, found = await self._restores.beside_data(await self._read_record(), request, say)
         return DatabaseJob(found=found, warnings=choice.warnings)
 
     async def _verify(self, request: DatabaseJobRequest) -> DatabaseJob:
