@@ -27,7 +27,7 @@ from quorate.lab.scenario import ADDRESS, PORT, Scenario, group_processes, prefe
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.membership import MemberRecord
-from quorate.model.resources.workload import ALL_COPIES
+from quorate.model.resources.workload import ALL_INSTANCES
 from quorate.runtime.clock import boot_time_s
 
 HAPROXY = ("/usr/sbin/haproxy", "-db", "-f", f"{SHARED_POINT}/haproxy.cfg")
@@ -61,7 +61,7 @@ def measure_decisions() -> None:
     gc.disable()
     medians = (
         [statistics.median(step) for step in zip(*(decision_times_ms(*size) for _ in range(sized(9, 1))), strict=True)]
-        for size in ((640, 1), (10, ALL_COPIES))
+        for size in ((640, 1), (10, ALL_INSTANCES))
     )
     for step, ordinary, copied in zip(("placement", "check", "loss of a node"), *medians, strict=True):
         report(f"10 groups with 64 copies, {step}", copied, "ms", ordinary, note="the target is 640 ordinary groups")

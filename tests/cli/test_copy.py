@@ -47,7 +47,7 @@ def write(root: Path) -> Path:
     ]
     items = [KeyValue(key, encode(record), 9, 9) for key, record in records]
     items.append(KeyValue(f"{keys.SPEC_GROUP}bad", b"{", 9, 9))
-    path = FilePaths(root).database_copy
+    path = FilePaths(root).store_snapshot
     path.parent.mkdir(parents=True)
     archive = pack(Snapshot(Position(1, 9), tuple(items)), CLUSTER, "node1", "2026-01-01T00:00:00.000Z", "", "copy")
     return write_backup(path, archive.manifest, archive.archive)

@@ -18,7 +18,7 @@ from quorate.control.groups import move as moving
 from quorate.control.groups import resource as resources
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.core.cluster_view import ClusterView
-from quorate.core.explain.copies import describe_copies
+from quorate.core.explain.copies import describe_instances
 from quorate.core.explain.group import explain_group
 from quorate.core.failover.decide import decide
 from quorate.core.group_run.start_order import StartOrder
@@ -419,8 +419,8 @@ class GroupStage(Stage):
     def _state(self, group: str) -> str:
         view = self.cluster.view
         known = view.assignments.get(group)
-        if view.groups[group].record.has_copies:
-            copies = describe_copies(view, view.groups[group].record, self.cluster.wall_s())
+        if view.groups[group].record.is_cloned:
+            copies = describe_instances(view, view.groups[group].record, self.cluster.wall_s())
             troubles = "".join(f"; n{one.node}: {one.why}" for one in copies.nodes if one.copy and one.why)
             nodes = ",".join(f"n{node}" for node in copies.working) or "no node"
             return f"{readable(state_of(view, group))}, works on {nodes}{troubles}"

@@ -20,7 +20,7 @@ from quorate.model.base import replace
 from quorate.model.resources.replication import ReplicaStatus
 from quorate.node.service.program_requests import ProgramRequests
 from quorate.resources import UnknownType, find_type
-from quorate.resources.ocf.replica import Copies, OcfReplica, copy_variables
+from quorate.resources.ocf.replica import CloneRoles, OcfReplica, notify_variables
 from quorate.sdk.memory import MemoryContext, MemoryValues, World
 from quorate.sdk.replicated_type import Promotion, Replica
 from quorate.wire.host_channel import RequestToCluster
@@ -154,7 +154,7 @@ def test_agent_that_cannot_run_replicas_safely_is_refused(name: str, reason: str
 
 
 def test_agent_learns_in_the_words_of_pacemaker_which_replica_was_promoted() -> None:
-    variables = copy_variables(Copies(primary="n1", standbys=("n2", "n3")), "db", notify=True)
+    variables = notify_variables(CloneRoles(primary="n1", standbys=("n2", "n3")), "db", notify=True)
     names = ("type", "operation", "master_uname", "slave_uname", "promote_uname", "stop_uname", "active_resource")
     expected = ["post", "promote", "n1", "n2 n3", "n1", " ", "db db db"]
     assert [variables[f"CRM_meta_notify_{name}"] for name in names] == expected

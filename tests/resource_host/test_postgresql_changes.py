@@ -293,7 +293,7 @@ async def test_replica_without_progress_says_why_and_the_primary_knows_its_lag(
     await second.stop_standby()
     data = replicas.directory / "n2"
     (data / "standby.signal").rename(data / "away")
-    await second._copies._recover()
+    await second._rebuilder._recover()
     await second._server.kill()
     (data / "away").rename(data / "standby.signal")
     await ask(1, "SET synchronous_commit = local; CREATE TABLE more AS TABLE large")
@@ -350,7 +350,7 @@ async def test_copies_use_the_directory_for_the_log_and_their_failures_spare_the
     assert len(seen - {before}) == 1
     (replicas.directory / "n1/unreadable").unlink()
     (log / "left by an interrupted copy").touch()
-    second._copies._next_s = 0.0
+    second._rebuilder._next_s = 0.0
     for _ in range(2):
         await second.rebuild(at(1))
         assert (replicas.directory / "n2/pg_wal").resolve() == log

@@ -278,5 +278,5 @@ RESET ROLE; ALTER DATABASE postgres SET search_path = public, pg_catalog"""
     await first.acknowledge_by(("n2",), 1)
     await first.followers()
     assert await first.is_alive()
-    assert await second._copies.ask(at(1)) is not None
+    assert await second._rebuilder.ask(at(1)) is not None
     assert first.problem() == ""

@@ -16,7 +16,7 @@ from simulator.replicated_disk.node import REPLICAS, disk_on
 from quorate.files import drbd
 from quorate.model.resources.properties import PropertyValue
 from quorate.resources.replicated_disk import kernel_device
-from quorate.resources.replicated_disk.content import Ancestry, Content, Metadata, metadata_in, way_to_copy
+from quorate.resources.replicated_disk.content import Ancestry, Content, Metadata, choose_resync, metadata_in
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.node_checks import content_checks
 from quorate.resources.replicated_disk.resource import ReplicatedDisk
@@ -104,7 +104,7 @@ def test_metadata_are_read_without_the_bit_of_the_primary() -> None:
 def test_only_the_changes_are_copied_if_the_notes_of_drbd_are_complete(
     content: Content, has_failed: bool, way: str
 ) -> None:
-    assert way_to_copy(content, "/dev/a", SOURCE, has_failed=has_failed, takes_over=False) == way
+    assert choose_resync(content, "/dev/a", SOURCE, has_failed=has_failed, takes_over=False) == way
 
 
 @pytest.mark.parametrize(
@@ -120,7 +120,7 @@ def test_only_the_changes_are_copied_if_the_notes_of_drbd_are_complete(
 )
 def test_disk_with_other_data_or_too_little_room_gets_no_copy(content: Content, takes_over: bool, reason: str) -> None:
     with pytest.raises(CannotComeOnlineHere, match=reason):
-        way_to_copy(content, "/dev/a", SOURCE, has_failed=False, takes_over=takes_over)
+        choose_resync(content, "/dev/a", SOURCE, has_failed=False, takes_over=takes_over)
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from quorate.control.execution.lookup import whole_number
 from quorate.control.groups.replicas import requested_node, why_not_back
 from quorate.control.queries.explain import now
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_copy
+from quorate.core.copies import is_clone_instance
 from quorate.core.decision_time import CLOCK_DIFFERENCE_S
 from quorate.core.drills import drill_sentence
 from quorate.core.explain.group import explain_group
@@ -51,7 +51,7 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
     if requested_node(view, done):
         return (why_not_back(view, done, context.wall_time_s()),)
     found = explain_group(view, group, now(context))
-    if found.running and (is_copy(group) or view.groups[group].record.has_copies):
+    if found.running and (is_clone_instance(group) or view.groups[group].record.is_cloned):
         reason = "; ".join(found.findings[:MAX_FINDINGS] or found.waits_for) or "other nodes have the instances"
         return (error("copy_stays_as_it_is", where=done.name, name=done.name, reason=reason, group=found.group),)
     if not found.why_not_running or _runs(view, group):
@@ -109,8 +109,8 @@ def _node_failure_reasons(context: Context, done: ChangeResult, node: int) -> tu
     if intent.eviction is None and not intent.drain:
         return (error("drain_cancelled", where=done.name, node=done.name),)
     found = [_cannot_leave(view, group, node) for group in stuck_groups(view, node)]
-    for copy in filter(is_copy, wait.groups_of(view, node)):
-        found += failure_reasons(context, ChangeResult(id=copy, name=view.group_name(copy)), 0.0)
+    for instance in filter(is_clone_instance, wait.groups_of(view, node)):
+        found += failure_reasons(context, ChangeResult(id=instance, name=view.group_name(instance)), 0.0)
     if intent.eviction and (obstacle := vote_obstacle(view, node)):
         steps = steps_before_vote_removal(view, context.wall_time_s(), node)
         found.insert(0, error("node_keeps_vote", where=done.name, node=done.name, reason=obstacle, steps=steps))

@@ -33,12 +33,12 @@ from quorate.model.quorum.witness_host import EnrolledWitness
 from quorate.model.records import Change, KeyValue, Position
 from quorate.model.resources.copies import (
     AT,
-    copy_id,
-    copy_node,
-    group_of_copy,
-    intent_of_copy,
+    instance_group,
+    instance_id,
+    instance_intent,
+    instance_node,
+    instance_resource,
     may_be_copied,
-    resource_of_copy,
     stored_id,
 )
 from quorate.model.resources.names import full_name
@@ -171,7 +171,7 @@ class ClusterView:
         self.stored_groups: dict[str, Versioned[GroupSpec]] = {}
         self.stored_resources: dict[str, Versioned[ResourceSpec]] = {}
         """The groups and resources as configured, without clone instances."""
-        self.copies: dict[str, dict[int, str]] = {}
+        self.instances: dict[str, dict[int, str]] = {}
         """For each cloned group: the ids of its instances that have an assignment, by node."""
         self.copied: dict[str, GroupSpec] = {}
         """The cloned groups, by lowercase name."""
@@ -396,21 +396,21 @@ class ClusterView:
 
     def _store_assignment(self, group: str, record: _Record) -> None:
         record.put(self.assignments, group, Assignment)
-        if (at := copy_node(group)) and (record.value is None or group not in self.groups):
-            _replace_entry(self.copies, stored_id(group), at, None if record.value is None else group)
-            self._make_copy(group)
+        if (at := instance_node(group)) and (record.value is None or group not in self.groups):
+            _replace_entry(self.instances, stored_id(group), at, None if record.value is None else group)
+            self._derive_instance(group)
         self._count_group(group)
         self.touched.add(group)
 
     def _store_node(self, node: int, record: _Record) -> None:
         record.put(self.nodes, node, NodeSpec)
         self._count_votes()
-        for copies in self.copies.values():  # an instance's name contains the name of its node
-            if (copy := copies.get(node)) is not None:
-                self._make_copy(copy)
+        for instances in self.instances.values():  # an instance's name contains the name of its node
+            if (instance := instances.get(node)) is not None:
+                self._derive_instance(instance)
 
     def _store_group(self, group: str, known: Versioned[GroupSpec] | None) -> None:
-        if (previous := self.stored_groups.get(group)) is not None and previous.record.has_copies:
+        if (previous := self.stored_groups.get(group)) is not None and previous.record.is_cloned:
             self.copied = {name: spec for name, spec in self.copied.items() if spec.id != group}
             self.touched.update(self.needing)
         self.needing.pop(group, None)
@@ -419,7 +419,7 @@ class ClusterView:
             self.stored_groups.pop(group, None)
         else:
             self.groups[group] = self.stored_groups[group] = known
-            if known.record.has_copies:
+            if known.record.is_cloned:
                 self.copied[known.record.name.casefold()] = known.record
             if known.record.needs_copy_of:
                 self.needing[group] = known.record
@@ -430,37 +430,37 @@ class ClusterView:
         self._group_changed(group)
 
     def _group_changed(self, group: str) -> None:
-        self._make_copies(group)
+        self._derive_instances(group)
         self._count_group(group)
         self.touched.add(group)
 
-    def _make_copies(self, group: str) -> None:
-        for copy in self.copies.get(group, {}).values():
-            self._make_copy(copy)
+    def _derive_instances(self, group: str) -> None:
+        for instance in self.instances.get(group, {}).values():
+            self._derive_instance(instance)
 
-    def _make_copy(self, copy: str) -> None:
+    def _derive_instance(self, instance: str) -> None:
         """Derive a clone instance from its stored group. Its records get the revisions of the stored ones.
 
         Whatever the store contains, an instance never has a resource that must exist only once.
         """
-        node, stored = copy_node(copy), self.stored_groups.get(stored_id(copy))
-        for resource in self.resources_of.pop(copy, {}):
+        node, stored = instance_node(instance), self.stored_groups.get(stored_id(instance))
+        for resource in self.resources_of.pop(instance, {}):
             self.resources.pop(resource, None)
-        self.intents.pop(copy, None)
-        if stored is None or copy not in self.assignments:
-            self.groups.pop(copy, None)
+        self.intents.pop(instance, None)
+        if stored is None or instance not in self.assignments:
+            self.groups.pop(instance, None)
         else:
             name = self.nodes[node].record.name if node in self.nodes else str(node)
-            self.groups[copy] = Versioned(group_of_copy(stored.record, node, name), stored.revision)
+            self.groups[instance] = Versioned(instance_group(stored.record, node, name), stored.revision)
             if (intent := self.intents.get(stored.record.id)) is not None:
-                wanted = intent_of_copy(intent.record, node) if stored.record.has_copies else GroupIntent()
-                self.intents[copy] = Versioned(wanted, intent.revision)
-            members = self.resources_of[copy] = {}
+                wanted = instance_intent(intent.record, node) if stored.record.is_cloned else GroupIntent()
+                self.intents[instance] = Versioned(wanted, intent.revision)
+            members = self.resources_of[instance] = {}
             for spec in filter(may_be_copied, self.resources_of.get(stored.record.id, {}).values()):
-                made = members[copy_id(spec.id, node)] = resource_of_copy(spec, node)
+                made = members[instance_id(spec.id, node)] = instance_resource(spec, node)
                 self.resources[made.id] = Versioned(made, self.resources[spec.id].revision)
-        self._count_group(copy)
-        self.touched.add(copy)
+        self._count_group(instance)
+        self.touched.add(instance)
 
     def _touch_group_of(self, resource: str) -> None:
         if (known := self.resources.get(resource)) is not None:
@@ -494,14 +494,14 @@ class ClusterView:
             _replace_entry(self.resources_of, previous.record.group, resource, None)
             self._name_counts[previous.record.name.casefold()] -= 1
             self.touched.add(previous.record.group)
-            self._make_copies(previous.record.group)
+            self._derive_instances(previous.record.group)
         if (known := record.read(ResourceSpec)) is not None:
             spec = known.record
             self.resources[resource] = self.stored_resources[resource] = known
             _replace_entry(self.resources_of, spec.group, resource, spec)
             self._name_counts[spec.name.casefold()] = self._name_counts.get(spec.name.casefold(), 0) + 1
             self.touched.add(spec.group)
-            self._make_copies(spec.group)
+            self._derive_instances(spec.group)
 
     # ---------------------------------------------------------------- queries
 
@@ -614,7 +614,7 @@ class ClusterView:
 
     def followers_of(self, groups: Collection[str]) -> set[str]:
         """Return the groups that may have to move, or change their instances, because one of `groups` has changed."""
-        stored = {stored_id(group) for group in groups} if self.copies or self.copied else set()
+        stored = {stored_id(group) for group in groups} if self.instances or self.copied else set()
         names = {name for name, spec in self.copied.items() if spec.id in stored}
         stored |= {own for own, spec in self.needing.items() if names & {n.casefold() for n in spec.needs_copy_of}}
         specs = (self.groups[group].record for group in groups if group in self.groups)
@@ -625,12 +625,12 @@ class ClusterView:
 
     def running_as(self, group: str) -> list[str]:
         """Return the ids under which a group has assignments: its own, or those of its instances, ordered by node."""
-        copies = [copy for _, copy in sorted(self.copies.get(group, {}).items())]
-        return [group, *copies] if group in self.assignments else copies
+        instances = [instance for _, instance in sorted(self.instances.get(group, {}).items())]
+        return [group, *instances] if group in self.assignments else instances
 
     def group_name(self, group: str) -> str:
         """Return the name of a group or clone instance. The instance need not currently exist."""
-        spec, node = self.groups[stored_id(group)].record, copy_node(group)
+        spec, node = self.groups[stored_id(group)].record, instance_node(group)
         return f"{spec.name}{AT}{self.nodes[node].record.name if node in self.nodes else node}" if node else spec.name
 
     def member(self, group: str, name: str) -> ResourceSpec | None:

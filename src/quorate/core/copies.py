@@ -5,22 +5,22 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.core.cluster_view import ClusterView
-from quorate.model.resources.copies import AT, copy_id, copy_node, stored_id
+from quorate.model.resources.copies import AT, instance_id, instance_node, stored_id
 from quorate.model.resources.workload import GroupSpec, Reason, should_be_online, wants_online
 
-CopyHealth = Literal["works", "starts", "failed", "absent"]
+InstanceHealth = Literal["works", "starts", "failed", "absent"]
 """*starts*: the instance is starting or restarting. *failed*: it has no restart left. *absent*: it is not running,
 is stopping, or has withdrawn because a check of its node has failed."""
 
 
-def health_of(view: ClusterView, copy: str) -> CopyHealth:
+def health_of(view: ClusterView, instance: str) -> InstanceHealth:
     """Return the health of a clone instance, from its node's status."""
-    known, intent = view.assignments.get(copy), view.intent(copy)
+    known, intent = view.assignments.get(instance), view.intent(instance)
     if known is None or not view.owner_is_up(known.record):
         return "absent"
     if known.record.phase != "run":
         return "failed" if known.record.cause == "resource_failed" else "absent"
-    members = view.resources_of.get(copy, {}).values()
+    members = view.resources_of.get(instance, {}).values()
     counting = [spec for spec in members if spec.critical] or list(members)
     if not counting or not all(should_be_online(spec, intent) for spec in counting):
         return "absent"
@@ -41,10 +41,12 @@ def health_of(view: ClusterView, copy: str) -> CopyHealth:
 
 def working_nodes(view: ClusterView, group: str) -> list[int]:
     """Return the nodes on which an instance of the cloned group works."""
-    return sorted(node for node, copy in view.copies.get(group, {}).items() if health_of(view, copy) == "works")
+    return sorted(
+        node for node, instance in view.instances.get(group, {}).items() if health_of(view, instance) == "works"
+    )
 
 
-def copy_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
+def instance_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
     """Return why an instance that the group needs does not work on the node; None if all work.
 
     A lasting reason takes precedence over an instance that is only starting.
@@ -58,7 +60,7 @@ def _obstacle(view: ClusterView, name: str, node: int) -> Reason | None:
     intent = view.intent(needed.id) if needed is not None else None
     if needed is None or intent is None or not wants_online(intent) or node in intent.stopped_on:
         return Reason(code="copy_stopped", node=node, subject=name)
-    health = health_of(view, copy_id(needed.id, node))
+    health = health_of(view, instance_id(needed.id, node))
     code = "copy_starts" if health == "starts" else "copy_failed" if health == "failed" else "copy_absent"
     return None if health == "works" else Reason(code=code, node=node, subject=needed.name)
 
@@ -69,7 +71,7 @@ def serving_nodes(view: ClusterView, group: GroupSpec) -> frozenset[int]:
     These are the nodes on which the instances work. On its own node, the group also waits for an instance that is
     starting. If the instances work nowhere, as after a cold start, it may wait on any node that is about to have them.
     """
-    found = {node: copy_obstacle(view, group, node) for node in view.authority.up()}
+    found = {node: instance_obstacle(view, group, node) for node in view.authority.up()}
     working = {node for node, why in found.items() if why is None}
     known = view.assignments.get(group.id)
     waiting = found.keys() & {known.record.owner if known is not None else 0} if working else found.keys()
@@ -80,16 +82,16 @@ def _is_coming(view: ClusterView, why: Reason | None) -> bool:
     if why is None or why.code != "copy_absent":
         return why is not None and why.code == "copy_starts"
     needed = view.copied[why.subject.casefold()]
-    known = view.assignments.get(copy_id(needed.id, why.node))
+    known = view.assignments.get(instance_id(needed.id, why.node))
     return needed.copies >= len(view.nodes) and (known is None or not view.owner_is_up(known.record))
 
 
-def groups_that_need(view: ClusterView, copy: str) -> list[str]:
+def groups_that_need(view: ClusterView, instance: str) -> list[str]:
     """Return the names of the groups that need this instance, and may still run on its node."""
-    name, node = view.groups[stored_id(copy)].record.name.casefold(), copy_node(copy)
+    name, node = view.groups[stored_id(instance)].record.name.casefold(), instance_node(instance)
     found = []
     for spec in view.needing.values():
-        own = copy_id(spec.id, node) if spec.has_copies else spec.id
+        own = instance_id(spec.id, node) if spec.is_cloned else spec.id
         known = view.assignments.get(own)
         if known is None or known.record.owner != node or name not in map(str.casefold, spec.needs_copy_of):
             continue
@@ -99,6 +101,6 @@ def groups_that_need(view: ClusterView, copy: str) -> list[str]:
     return sorted(found)
 
 
-def is_copy(group_or_resource: str) -> bool:
+def is_clone_instance(group_or_resource: str) -> bool:
     """Return True if this id or name belongs to a clone instance, or to one of its resources."""
     return AT in group_or_resource

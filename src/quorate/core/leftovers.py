@@ -10,7 +10,7 @@ from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.group_run.resource_maintenance import maintained
 from quorate.core.unit_control import need_of_stop
 from quorate.model.resources.agents import is_agent
-from quorate.model.resources.copies import copy_id, stored_id
+from quorate.model.resources.copies import instance_id, stored_id
 from quorate.model.resources.workload import ResourceSpec, should_be_online
 
 DISK_TYPES: Final = frozenset({"file_system", "lvm_volume_group", "replicated_disk"})
@@ -67,7 +67,7 @@ def found_elsewhere(view: ClusterView) -> list[tuple[ResourceSpec, int, str]]:
 
 def _belongs_on(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
     """Return True if the resource should run on the node. Its start then handles whatever is there."""
-    if copy_id(stored_id(spec.group), node) in view.assignments:
+    if instance_id(stored_id(spec.group), node) in view.assignments:
         return True  # the clone instance starts or stops it
     known = view.assignments.get(spec.group)
     return known is not None and known.record.owner == node and should_be_online(spec, view.intent(spec.group))

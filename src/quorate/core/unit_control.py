@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from quorate.core.cluster_view import ClusterView
-from quorate.model.resources.copies import copy_node
+from quorate.model.resources.copies import instance_node
 from quorate.model.resources.units import UnitState, unit_of
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec
 
@@ -41,7 +41,7 @@ def uncontrolled_unit(view: ClusterView, now: Assignment, units: Iterable[str]) 
     """
     owner = now.owner
     for unit in units:
-        for node in [owner] if copy_node(now.group) else sorted(view.authority.up()):
+        for node in [owner] if instance_node(now.group) else sorted(view.authority.up()):
             state = unit_state(view, node, unit)
             if node == owner and state == "missing":
                 return Reason(code="unit_missing", node=node, subject=unit)

@@ -110,8 +110,8 @@ class _Resources:
         elif element.tag == "clone" and [(one.family, one.agent) for one in primitives] in PINGS:
             inner.accept()
             self.attributes.add_ping(self.drafts, element, primitives[0])
-        elif element.tag == "clone" and (copies := self._copies(element, primitives)):
-            self._add_group(element, inner, primitives, copies)
+        elif element.tag == "clone" and (instances := self._instances(element, primitives)):
+            self._add_group(element, inner, primitives, instances)
         elif (
             element.tag == "bundle"
             or len(primitives) != 1
@@ -123,7 +123,7 @@ class _Resources:
             why = warning("import_drbd_form", name=name) if "drbd" in agents else warning("import_copies", name=name)
             self._report.left_out(element, why)
 
-    def _copies(self, clone: Element, primitives: list[Primitive]) -> int | str:
+    def _instances(self, clone: Element, primitives: list[Primitive]) -> int | str:
         """Return a clone's number of instances, or 0 if its instances differ or a type cannot be cloned."""
         meta, scratch = pairs(self._report, "meta_attributes", clone), ImportReport(clone)
         values = {name: pair.value for name, pair in meta.items()}
@@ -136,7 +136,9 @@ class _Resources:
             return 0
         return "all" if maximum >= len(self.nodes) else maximum
 
-    def _add_group(self, outer: Element, element: Element, primitives: list[Primitive], copies: int | str = 0) -> None:
+    def _add_group(
+        self, outer: Element, element: Element, primitives: list[Primitive], instances: int | str = 0
+    ) -> None:
         """Add a group. Each resource depends on the previous one, unless the group is unordered.
 
         `outer` is the clone around `element`, or `element` itself.
@@ -147,11 +149,11 @@ class _Resources:
         if not made:
             return
         name, group = self._new_group(outer)
-        group.settings |= {"copies": copies} if copies else {}
+        group.settings |= {"copies": instances} if instances else {}
         ordered = pairs(self._report, "meta_attributes", element).get("ordered")
         in_order = ordered is None or ordered.truth is not False
         interleave = pairs(self._report, "meta_attributes", outer).get("interleave")
-        member = Member((), (), copied=copies not in {0, 1}, interleaves=bool(interleave and interleave.truth))
+        member = Member((), (), copied=instances not in {0, 1}, interleaves=bool(interleave and interleave.truth))
         for primitive, resource in made:
             resource.draft.depends_on += group.members[-1:] if in_order else []
             self._add_member(name, group, primitive, resource)
@@ -160,7 +162,7 @@ class _Resources:
         for whole in (one for one in dict.fromkeys((outer, element)) if one.tag != "primitive"):
             first, last = (names[:1], names[-1:]) if in_order else (names, names)
             self.members[whole.take("id")] = replace(member, first=first, last=last)
-            self._report.carried(whole, f"group {name}" + (f" with copies={copies}" if copies else ""))
+            self._report.carried(whole, f"group {name}" + (f" with copies={instances}" if instances else ""))
 
     def _new_resource(self, primitive: Primitive) -> NewResource | None:
         made = new_resource(self._report, self._find_type, primitive, self._name(primitive))

@@ -129,13 +129,13 @@ def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> t
         feature = "a clone in another way than as something that must run on the same node"
     else:
         for (main, _), (follower, _) in itertools.pairwise(roles):
-            _need_copy(drafts, constraint, members[main].first[0], members[follower].first[0])
+            _need_instance(drafts, constraint, members[main].first[0], members[follower].first[0])
         return None
     leave_out(drafts, constraint, feature)
     return None
 
 
-def _need_copy(drafts: Drafts, constraint: Element, first: str, then: str) -> None:
+def _need_instance(drafts: Drafts, constraint: Element, first: str, then: str) -> None:
     """Make the group of resource `then` run only next to a working instance of resource `first`."""
     group, other = drafts.group_of(then), drafts.group_of(first)
     if drafts.waits(other, group):
@@ -145,7 +145,7 @@ def _need_copy(drafts: Drafts, constraint: Element, first: str, then: str) -> No
         drafts.report.carried(constraint, f"group {group} needs an instance of group {other} on its node")
 
 
-def _needed_copies(drafts: Drafts, group: str) -> set[str]:
+def _needed_instances(drafts: Drafts, group: str) -> set[str]:
     return reachable(group, lambda at: drafts.groups[at].needs.get("needs_copy_of", []))
 
 
@@ -196,9 +196,9 @@ def _add_order(drafts: Drafts, members: Members, constraint: Element) -> None:
         for one, other in itertools.product(map(members.__getitem__, before.ids), map(members.__getitem__, after.ids)):
             for first, then in itertools.product(one.last, other.first):
                 group, needed = drafts.group_of(then), drafts.group_of(first)
-                is_local = needed in _needed_copies(drafts, group) or (other.interleaves and kind == "Mandatory")
+                is_local = needed in _needed_instances(drafts, group) or (other.interleaves and kind == "Mandatory")
                 if one.copied and group != needed and is_local:
-                    _need_copy(drafts, constraint, first, then)
+                    _need_instance(drafts, constraint, first, then)
                 else:
                     _follow(drafts, constraint, first, then, optional=kind == "Optional")
 

@@ -141,7 +141,7 @@ async def _read(store: Store, request: ReadRequest, max_wait_s: float) -> Answer
         await asyncio.gather(*asked, return_exceptions=True)
 
 
-COPY_AFTER: Final = (0.25, 0.35)
+RESEND_AFTER: Final = (0.25, 0.35)
 """The fractions of its timeout after which a transaction without a response is sent again."""
 
 
@@ -153,27 +153,27 @@ async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> Com
     """
     written = {write.key for write in request.writes}
     is_executed_once = any(guard.key in written for guard in request.guards if not isinstance(guard, Equals))
-    copies, done = list[asyncio.Task[Committed]](), set[asyncio.Task[Committed]]()
+    attempts, done = list[asyncio.Task[Committed]](), set[asyncio.Task[Committed]]()
     ends_at_s = boot_time_s() + timeout_s
     try:
-        for part in (*(COPY_AFTER if is_executed_once else ()), None):
+        for part in (*(RESEND_AFTER if is_executed_once else ()), None):
             left_s = ends_at_s - boot_time_s()
             commit = store.commit(request.guards, request.writes, timeout_s=left_s)
-            copies.append(start_task(commit, "commit", raises=Exception))
+            attempts.append(start_task(commit, "commit", raises=Exception))
             wait_s = None if part is None else part * timeout_s
-            done, _ = await asyncio.wait(copies, timeout=wait_s, return_when=asyncio.FIRST_COMPLETED)
+            done, _ = await asyncio.wait(attempts, timeout=wait_s, return_when=asyncio.FIRST_COMPLETED)
             if done:
                 break
         committed = await done.pop()
     except StoreError as problem:
-        if len(copies) > 1:
+        if len(attempts) > 1:
             raise OutcomeUnknown(str(problem)) from problem
         raise
     finally:
-        for copy in copies:
-            copy.cancel()
-        await asyncio.gather(*copies, return_exceptions=True)
-    if len(copies) > 1 and not committed.succeeded:
+        for attempt in attempts:
+            attempt.cancel()
+        await asyncio.gather(*attempts, return_exceptions=True)
+    if len(attempts) > 1 and not committed.succeeded:
         raise OutcomeUnknown("an earlier copy of the transaction may have been executed")
     return committed
 

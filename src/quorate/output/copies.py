@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model.shown_text import listed, readable
 from quorate.output.page import Section, Table
-from quorate.schema.objects import CopiesView, GroupView
+from quorate.schema.objects import CloneView, GroupView
 
 MAX_ROWS = 8
 """With more nodes than this, nodes in the same state share a row."""
@@ -19,17 +19,17 @@ def place_of(group: GroupView) -> str:
 
 def runs_on(group: GroupView, node: str) -> bool:
     """Return True if the node owns the group or has an instance of it."""
-    copies = group.copies.nodes if group.copies is not None else ()
-    return group.owner == node or any(one.node == node and one.state != "offline" for one in copies)
+    instances = group.copies.nodes if group.copies is not None else ()
+    return group.owner == node or any(one.node == node and one.state != "offline" for one in instances)
 
 
-def copies_section(copies: CopiesView | None) -> tuple[Section, ...]:
+def instances_section(instances: CloneView | None) -> tuple[Section, ...]:
     """Return the table of a cloned group's instances, or nothing if the group is not cloned."""
-    if copies is None:
+    if instances is None:
         return ()
     alike: dict[tuple[str, str, str], list[str]] = {}
-    for one in copies.nodes:
-        alike.setdefault((one.state, one.detail, one.node * (len(copies.nodes) <= MAX_ROWS)), []).append(one.node)
+    for one in instances.nodes:
+        alike.setdefault((one.state, one.detail, one.node * (len(instances.nodes) <= MAX_ROWS)), []).append(one.node)
     rows = tuple(
         (listed(nodes) if len(nodes) <= 3 else f"{len(nodes)} nodes", readable(state), detail or "-")
         for (state, detail, _), nodes in alike.items()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model.base import replace
 from quorate.model.shown_text import listed, readable
-from quorate.output.copies import copies_section
+from quorate.output.copies import instances_section
 from quorate.output.page import Page, Section, Table
 from quorate.output.replicas import replicas_section
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
@@ -44,7 +44,7 @@ def group_page(found: GroupExplanation) -> Page:
         Section("What the cluster does next", sentences=found.due_now),
         Section("What would help", sentences=found.what_would_help),
         *replicas_section(found.replication),
-        *copies_section(found.copies),
+        *instances_section(found.copies),
         Section("Other nodes that can run it, the best first", sentences=tuple(able)),
         Section("Nodes that cannot run it", sentences=tuple(node.why for node in others if not node.rank)),
     )

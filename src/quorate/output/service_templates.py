@@ -96,7 +96,7 @@ _HEALTH: Final = Question(
     is_optional=True,
     option="--health-check",
 )
-_COPIES: Final = Question(
+_INSTANCES: Final = Question(
     "copies",
     "Instances",
     "all, or a number: the service runs on so many nodes at once, and its address on one of them; empty: it runs once",
@@ -188,14 +188,14 @@ def _with_routing(template: Template) -> Template:
     return replace(template, questions=(*template.questions, *_ROUTING), resources=resources)
 
 
-def _with_copies(template: Template) -> Template:
+def _with_instances(template: Template) -> Template:
     """Add the option to run the server as a cloned group, if the server is stateless."""
     if template.key not in {"unit", "program", "agent", "container"}:
         return template
 
     def resources(answers: Answers) -> tuple[NewResource, ...]:
         found = template.resources(answers)
-        if not _has_copies(answers):
+        if not _is_cloned(answers):
             return found
         # The virtual IP and the resources that direct traffic to it are not cloned, so they get their own group.
         front, inner = address_group(answers), {SERVER, "disk"}
@@ -212,25 +212,27 @@ def _with_copies(template: Template) -> Template:
             for one in found
         )
 
-    return replace(template, questions=(*template.questions, _COPIES), resources=resources)
+    return replace(template, questions=(*template.questions, _INSTANCES), resources=resources)
 
 
-def _has_copies(answers: Answers) -> bool:
+def _is_cloned(answers: Answers) -> bool:
     return answers.get("copies", "").strip() not in {"", "1"}
 
 
 def address_group(answers: Answers) -> str:
     """Return the name of the group that holds the service's virtual IP."""
-    return answers.get("name", "") + ("-address" if _has_copies(answers) else "")
+    return answers.get("name", "") + ("-address" if _is_cloned(answers) else "")
 
 
 def group_settings(answers: Answers, resources: tuple[NewResource, ...]) -> dict[str, dict[str, PropertyValue]]:
     """Return the groups of a service, each with its properties except the preferred owners."""
     name = answers.get("name", "")
-    if not _has_copies(answers) or _COPIES not in template_of(answers).questions:
+    if not _is_cloned(answers) or _INSTANCES not in template_of(answers).questions:
         return {name: {}}
-    copies = answers["copies"].strip()
-    found: dict[str, dict[str, PropertyValue]] = {name: {"copies": int(copies) if copies.isdecimal() else copies}}
+    instances = answers["copies"].strip()
+    found: dict[str, dict[str, PropertyValue]] = {
+        name: {"copies": int(instances) if instances.isdecimal() else instances}
+    }
     return found | {one.group: {"needs_copy_of": [name]} for one in resources if one.group != name}
 
 
@@ -432,7 +434,7 @@ _SERVICES: Final = (
     ),
     Template("hand", "By hand", "An empty group, to which you add resources yourself.", (_NAME,), lambda _: ()),
 )
-TEMPLATES: Final = tuple(_with_copies(_with_routing(one)) for one in _SERVICES)
+TEMPLATES: Final = tuple(_with_instances(_with_routing(one)) for one in _SERVICES)
 
 
 def template_of(answers: Answers) -> Template:

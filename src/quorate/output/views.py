@@ -12,7 +12,7 @@ from quorate.model.quorum.configuration import LIGHT_KINDS
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.shown_text import counted, readable, seconds, times
 from quorate.output.alerts import alert_test_page, alerts_page, receiver_page, receivers_page
-from quorate.output.copies import copies_section, place_of
+from quorate.output.copies import instances_section, place_of
 from quorate.output.explain import group_page, node_page, resource_page
 from quorate.output.forecast import forecast_page, preview_page
 from quorate.output.incidents import incident_list_page, incident_page
@@ -358,7 +358,7 @@ def _group(group: GroupView) -> Page:
     if why:
         sections.append(Section("Why it came to this node, as things were then", sentences=why))
     sections.append(Section("Resources", table=_resources(group.resources, with_group=False)))
-    sections += (*replicas_section(group.replication), *copies_section(group.copies))
+    sections += (*replicas_section(group.replication), *instances_section(group.copies))
     return Page(tuple(sections))
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model.base import Value
 from quorate.model.resources.workload import GroupState, ShownResourceState
-from quorate.schema.objects import AsOf, CopiesView, NodeState, ReasonView, ReplicationView
+from quorate.schema.objects import AsOf, CloneView, NodeState, ReasonView, ReplicationView
 
 
 class CandidateView(Value, frozen=True, kw_only=True):
@@ -40,7 +40,7 @@ class GroupExplanation(Value, frozen=True, kw_only=True):
     nodes: tuple[CandidateView, ...] = ()
     replication: ReplicationView | None = None
     """The replicas of the replicated resource, if the group has one."""
-    copies: CopiesView | None = None
+    copies: CloneView | None = None
 
 
 class HostedView(Value, frozen=True, kw_only=True):

@@ -211,7 +211,7 @@ class ReplicationView(Value, frozen=True, kw_only=True):
     """None if the database makes no backups."""
 
 
-class CopyView(Value, frozen=True, kw_only=True):
+class CloneInstanceView(Value, frozen=True, kw_only=True):
     """The instance of a cloned group on one node."""
 
     node: str
@@ -220,7 +220,7 @@ class CopyView(Value, frozen=True, kw_only=True):
     """Why no instance is working there, or why the instance should stop."""
 
 
-class CopiesView(Value, frozen=True, kw_only=True):
+class CloneView(Value, frozen=True, kw_only=True):
     """The instances of a cloned group. `GET /v1/groups/GROUP@NODE` shows one of them as a group."""
 
     place: str
@@ -228,7 +228,7 @@ class CopiesView(Value, frozen=True, kw_only=True):
     working: int
     wanted: int
     """How many instances would run if all nodes were up."""
-    nodes: tuple[CopyView, ...] = ()
+    nodes: tuple[CloneInstanceView, ...] = ()
 
 
 _ADDRESS_PROPERTIES = {"ip_address": "address", "ocf:heartbeat:IPaddr2": "ip"}
@@ -264,7 +264,7 @@ class GroupView(Value, frozen=True, kw_only=True):
     resources: tuple[ResourceView, ...] = ()
     replication: ReplicationView | None = None
     """The replicas of the replicated resource, if the group has one."""
-    copies: CopiesView | None = None
+    copies: CloneView | None = None
     """The instances, if the group is cloned. Such a group has no owner, and is online as long as one instance is."""
     properties: dict[str, PropertyValue] = {}
     depends_on: str = ""

@@ -103,7 +103,9 @@ def _with_groups(status: ClusterStatus, fresh: Iterable[GroupView]) -> ClusterSt
     owned: dict[str, list[str]] = {}
     for group in groups:
         owned.setdefault(group.owner, []).append(group.name)
-        for copy in group.copies.nodes if group.copies is not None else ():
-            owned.setdefault(copy.node, []).extend([f"{group.name}@{copy.node}"] if copy.state != "offline" else [])
+        for instance in group.copies.nodes if group.copies is not None else ():
+            owned.setdefault(instance.node, []).extend(
+                [f"{group.name}@{instance.node}"] if instance.state != "offline" else []
+            )
     nodes = tuple(replace(node, groups=tuple(sorted(owned.get(node.name, ())))) for node in status.nodes)
     return replace(status, groups=groups, nodes=nodes)

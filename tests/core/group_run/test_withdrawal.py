@@ -8,7 +8,7 @@ import pytest
 
 from decisions.group_stage import GroupStage
 from quorate.core.decision_time import DecisionTime
-from quorate.core.explain.copies import describe_copies
+from quorate.core.explain.copies import describe_instances
 from quorate.core.explain.group import explain_group
 from quorate.model import keys
 from quorate.model.base import replace
@@ -54,7 +54,9 @@ class Anycast:
         return [node for node, status in statuses.items() if status.resources[f"address@{node}"].state == "online"]
 
     def missing(self) -> list[str]:
-        return [one.why for one in describe_copies(self.view, self.view.groups["dns"].record).nodes if one.is_missing]
+        return [
+            one.why for one in describe_instances(self.view, self.view.groups["dns"].record).nodes if one.is_missing
+        ]
 
 
 @pytest.mark.parametrize("kind", ["ip_address", "probe_port"])

@@ -33,7 +33,7 @@ from quorate.model.problems import Refused
 from quorate.model.records import Committed, Guard, Snapshot, Write
 from quorate.node.config.paths import FilePaths
 from quorate.node.tasks.backups import BackupTask
-from quorate.node.tasks.local_copy import LocalCopyTask
+from quorate.node.tasks.local_copy import StoreSnapshotTask
 from quorate.node.tasks.retention import RetentionTask
 from quorate.ports.store import StoreAlarm
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
@@ -227,19 +227,19 @@ def test_old_backups_are_removed_only_if_the_schedule_of_this_cluster_made_them(
 # ---------------------------------------------------------------- the local copy
 
 
-def copies(world: NodeInMemory, tmp_path: Path) -> LocalCopyTask:
+def copies(world: NodeInMemory, tmp_path: Path) -> StoreSnapshotTask:
     async def packed(snapshot: Snapshot) -> BackupArchive:
         return pack(snapshot, cluster_spec(), "node1", world.wall_time(), "", "copy")
 
     context = GivenContext(world.view, world.store, root=tmp_path / "node1", cluster_id=cluster_spec().id)
     context.file_paths.state.mkdir(parents=True, exist_ok=True)
-    return LocalCopyTask(context, packed)
+    return StoreSnapshotTask(context, packed)
 
 
 async def test_local_copy_is_renewed_only_after_a_change_and_contains_no_tokens(
     world: NodeInMemory, tmp_path: Path
 ) -> None:
-    path = FilePaths(tmp_path / "node1").database_copy
+    path = FilePaths(tmp_path / "node1").store_snapshot
     keeper = copies(world, tmp_path)
     await world.put((keys.TOKEN + "h", TokenRecord(created_at="", expires_s=1)))
     await keeper.check()
@@ -257,7 +257,7 @@ async def test_local_copy_is_renewed_only_after_a_change_and_contains_no_tokens(
 async def test_local_copy_that_is_newer_than_the_database_is_kept_and_reported(
     world: NodeInMemory, tmp_path: Path
 ) -> None:
-    path = FilePaths(tmp_path / "node1").database_copy
+    path = FilePaths(tmp_path / "node1").store_snapshot
     await copies(world, tmp_path).check()
     previous = read_archive(path.read_bytes(), "it")
     later = replace(previous.manifest, revision=previous.manifest.revision + 40)
@@ -282,7 +282,7 @@ async def test_local_copy_is_kept_if_the_database_continued_from_older_data(
     world: NodeInMemory, tmp_path: Path
 ) -> None:
     """The cluster started from older data. Since then it has made more changes than it had lost."""
-    path = FilePaths(tmp_path / "node1").database_copy
+    path = FilePaths(tmp_path / "node1").store_snapshot
     await copies(world, tmp_path).check()
     previous = read_archive(path.read_bytes(), "it")
     lost = tuple(
@@ -305,7 +305,7 @@ async def test_local_copy_is_kept_if_the_database_continued_from_older_data(
 async def test_local_copy_of_another_cluster_or_generation_is_not_compared(
     world: NodeInMemory, tmp_path: Path, other: dict[str, Any]
 ) -> None:
-    path = FilePaths(tmp_path / "node1").database_copy
+    path = FilePaths(tmp_path / "node1").store_snapshot
     await copies(world, tmp_path).check()
     previous = read_archive(path.read_bytes(), "it")
     foreign = replace(previous.manifest, revision=previous.manifest.revision + 40, **other)
@@ -319,7 +319,7 @@ async def test_local_copy_of_another_cluster_or_generation_is_not_compared(
 async def test_local_copy_that_cannot_be_written_is_reported_until_it_is_written(
     world: NodeInMemory, tmp_path: Path
 ) -> None:
-    path = FilePaths(tmp_path / "node1").database_copy
+    path = FilePaths(tmp_path / "node1").store_snapshot
     keeper = copies(world, tmp_path)
     path.parent.rmdir()
     await keeper.check()

@@ -169,7 +169,7 @@ async def test_node_that_boots_alone_uses_its_local_copy_after_two_minutes(node:
     copy = pack(
         await node.world.store.read(prefixes=keys.CACHED), cluster_spec(), "node3", node.world.wall_time(), "", ""
     )
-    node.context.file_paths.database_copy.write_bytes(copy.archive)
+    node.context.file_paths.store_snapshot.write_bytes(copy.archive)
     node.context.view = ClusterView()
     node.hears()
     await node.reboot()

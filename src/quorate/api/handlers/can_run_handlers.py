@@ -9,7 +9,7 @@ from typing import Any, Final
 from quorate.api.call import Call
 from quorate.control.execution.executor import TemporarilyRefused
 from quorate.control.groups.replicated_disks import disks_by_device
-from quorate.control.groups.second_copy import Copies
+from quorate.control.groups.second_copy import RunningOn
 from quorate.control.groups.tried_values import tried_values, value_problems
 from quorate.control.queries import can_run as checks
 from quorate.core.placement.replicas import possible_nodes
@@ -121,22 +121,22 @@ async def check_unit(call: Call[Any], new: CanRunRequest, violations: Sequence[P
     return violations
 
 
-async def running_copies(call: Call[Any], new: CanRunRequest) -> Copies:
+async def find_already_running(call: Call[Any], new: CanRunRequest) -> RunningOn:
     """Return where a new resource is already running. Nodes are queried only if it must not run twice."""
     manifest = await in_thread(call.context.types.find, new.type)
     if manifest is None or not manifest.must_not_run_twice:
-        return Copies()
+        return RunningOn()
     found_on, silent = set[str](), None
     for _ in range(ATTEMPTS):
         try:
             answer = await can_run(replace(call, body=replace(new, possible_owners=())))
         except Refused:  # the change itself reports the invalid request
-            return Copies()
+            return RunningOn()
         found_on.update(node for one in answer.checks if one.code == NOT_RUNNING for node in one.failed_on)
         silent = tuple(node for node in answer.silent if silent is None or node in silent)
         if not silent:
             break
-    return Copies(tuple(sorted(found_on)), silent or ())
+    return RunningOn(tuple(sorted(found_on)), silent or ())
 
 
 async def _answers_in_time(

@@ -12,7 +12,7 @@ from quorate.api.handlers.can_run_handlers import (
     check_disks,
     check_properties,
     check_unit,
-    running_copies,
+    find_already_running,
 )
 from quorate.api.handlers.configuration_input import read_configuration
 from quorate.api.inputs import shown_problems
@@ -24,7 +24,7 @@ from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.executor import TemporarilyRefused, in_order
 from quorate.control.execution.lookup import find_resource
 from quorate.control.execution.read_context import as_of, copy_context, not_formed
-from quorate.control.groups.second_copy import Copies
+from quorate.control.groups.second_copy import RunningOn
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
@@ -99,7 +99,9 @@ async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
                 ]
     agents = {device.agent for device in wanted.fence_devices.values()}
     absent = frozenset(agent for agent in agents if not context.agents.has(agent))
-    given = FileInput(wanted, not content.problems, call.body.secrets, violations, absent, await _copies(call, wanted))
+    given = FileInput(
+        wanted, not content.problems, call.body.secrets, violations, absent, await _already_running(call, wanted)
+    )
     return await _plan_and_commit(call, given, content)
 
 
@@ -119,19 +121,19 @@ async def _plan_and_commit(call: Call[ConfigurationRequest], given: FileInput, c
     raise TemporarilyRefused(Refused([error("too_many_collisions")]))
 
 
-async def _copies(call: Call[ConfigurationRequest], wanted: Configuration) -> dict[str, Copies]:
+async def _already_running(call: Call[ConfigurationRequest], wanted: Configuration) -> dict[str, RunningOn]:
     """Return where the file's new resources are already running, by `GROUP/NAME`.
 
     Groups that stay offline are skipped: an imported file is applied while the old cluster still runs them.
     """
-    view, found = call.context.view, dict[str, Copies]()
+    view, found = call.context.view, dict[str, RunningOn]()
     for group_name, group in wanted.groups.items():
         spec = view.find(view.groups, group_name)
         state = group.state or (desired_state(view, spec.id) if spec is not None else "offline")
         for name, entry in group.resources.items() if state == "online" else ():
             if spec is None or view.member(spec.id, name) is None:
                 new = CanRunRequest(type=entry.type, name=name, properties=entry.properties)
-                found[full_name(group_name, name)] = await running_copies(call, new)
+                found[full_name(group_name, name)] = await find_already_running(call, new)
     return found
 
 

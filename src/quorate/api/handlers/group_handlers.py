@@ -9,12 +9,12 @@ from quorate.api.handlers.can_run_handlers import (
     check_disks,
     check_properties,
     check_unit,
-    running_copies,
+    find_already_running,
 )
 from quorate.control.cluster import registered_types
 from quorate.control.execution import wait
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, delete
-from quorate.control.execution.copy_rules import copy_problems
+from quorate.control.execution.copy_rules import clone_problems
 from quorate.control.execution.executor import execute, start_change
 from quorate.control.execution.lookup import find_group, find_node, find_resource, require
 from quorate.control.execution.steady_start import NEW_CHECK_S, try_new_checks
@@ -110,7 +110,7 @@ async def destroy_group(call: Call[NoInput]) -> ChangeResponse:
 
     def take_offline(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
         deletion = [delete(keys.SPEC_GROUP + require(find_group, view, call.name).id)]
-        if problems := copy_problems(view, deletion, change_context.types):
+        if problems := clone_problems(view, deletion, change_context.types):
             raise Refused(problems)  # otherwise the group would be stopped but not deleted
         return groups.group_offline(view, call.name, change_context, ignore_locked=ignore)
 
@@ -151,10 +151,10 @@ async def create_resource(call: Call[NewResource]) -> ChangeResponse:
         violations = await check_unit(call, question_about(new), violations)
         violations = [*violations, *await check_properties(call, new.type, new.properties, None)]
         violations = [*violations, *await check_disks(call, question_about(new))]
-    copies = await running_copies(call, question_about(new))
+    running = await find_already_running(call, question_about(new))
     return await call.run_change(
         lambda view, change_context: resource_definition.create_resource(
-            view, new, change_context, violations=violations, copies=copies
+            view, new, change_context, violations=violations, running_on=running
         ),
         always_met,
     )

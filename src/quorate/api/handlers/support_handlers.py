@@ -8,11 +8,11 @@ from typing import Final
 from quorate.api.call import Call, NoInput
 from quorate.api.inputs import read_limit
 from quorate.control.cluster import alert_receivers
-from quorate.control.execution.lookup import find_resource_or_copy, require, whole_number
+from quorate.control.execution.lookup import find_instance_resource, require, whole_number
 from quorate.model.base import Damaged, decode, encode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused
-from quorate.model.resources.copies import copy_node, stored_id
+from quorate.model.resources.copies import instance_node, stored_id
 from quorate.schema.alerts import AlertTest
 from quorate.schema.support import LogPart, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
 
@@ -44,7 +44,7 @@ async def resource_log(call: Call[NoInput]) -> ResourceLog:
     `after` is the cursor from an earlier response. It holds one timestamp per node, because clocks can differ.
     """
     context, view = call.context, call.context.view
-    named = require(find_resource_or_copy, view, call.name).id
+    named = require(find_instance_resource, view, call.name).id
     resource, limit = stored_id(named), read_limit(call.query.get("limit")) or USUAL_LINES
     pairs = (one.partition(":") for one in call.query.get("after", "").split(","))
     after_us = {whole_number(node): whole_number(at_us) or 0 for node, _, at_us in pairs}
@@ -65,7 +65,7 @@ async def resource_log(call: Call[NoInput]) -> ResourceLog:
         except Damaged:
             return None
 
-    nodes = [known.record for _, known in sorted(view.nodes.items()) if copy_node(named) in {0, known.record.node}]
+    nodes = [known.record for _, known in sorted(view.nodes.items()) if instance_node(named) in {0, known.record.node}]
     answers = list(zip(nodes, await asyncio.gather(*map(ask, nodes)), strict=True))
     after_us |= {node.node: one.lines[-1].at_us for node, one in answers if one and one.lines}
     lines = (replace(line, node=node.name) for node, one in answers if one for line in one.lines)

@@ -37,7 +37,7 @@ class CopiedGroup(Value, frozen=True, kw_only=True):
     """The name and the type of each resource of the group."""
 
 
-class LocalCopyView(Value, frozen=True, kw_only=True):
+class SnapshotView(Value, frozen=True, kw_only=True):
     """The contents of a node's snapshot of the cluster database."""
 
     cluster: str
@@ -59,23 +59,23 @@ class LocalCopyView(Value, frozen=True, kw_only=True):
     """The store keys of records that cannot be decoded."""
 
 
-def view_copy(copy: Backup, age_s: float) -> LocalCopyView:
+def view_snapshot(snapshot: Backup, age_s: float) -> SnapshotView:
     """Summarize a store snapshot for display."""
-    manifest = copy.manifest
+    manifest = snapshot.manifest
     view = ClusterView()
-    items = [KeyValue(entry.key, entry.value, manifest.revision, manifest.revision) for entry in copy.entries]
+    items = [KeyValue(entry.key, entry.value, manifest.revision, manifest.revision) for entry in snapshot.entries]
     view.reset(Position(manifest.generation, manifest.revision), items)
     members = view.authority.members
     coordinator = view.authority.coordinator
     specifications, unreadable = dict[str, Plain](), dict(view.damaged) | dict(view.authority.damaged)
-    for entry in copy.entries:
+    for entry in snapshot.entries:
         found = class_of(entry.key)
         if found is not None:
             try:
                 specifications[entry.key] = to_plain(decode(entry.value, found[1], entry.key))
             except Damaged as damaged:
                 unreadable[entry.key] = str(damaged)
-    return LocalCopyView(
+    return SnapshotView(
         cluster=manifest.cluster_name,
         cluster_id=manifest.cluster_id,
         written_by=manifest.node,

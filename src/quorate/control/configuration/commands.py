@@ -16,7 +16,7 @@ from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.combine import CombinedChange
 from quorate.control.execution.secret_values import add_missing_secret_names
 from quorate.control.execution.specifications import cached_spec
-from quorate.control.groups.second_copy import Copies
+from quorate.control.groups.second_copy import RunningOn
 from quorate.core.cluster_view import ClusterView
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import LocalValue, replace
@@ -48,7 +48,7 @@ class FileInput(LocalValue):
     """The problems that resource types found in the file's properties, by `GROUP/NAME`."""
     absent_agents: frozenset[str] = frozenset()
     """The fence agents that this node does not have."""
-    copies: Mapping[str, Copies] = {}
+    running_on: Mapping[str, RunningOn] = {}
     """The nodes on which new resources are already running, by `GROUP/NAME`."""
 
 

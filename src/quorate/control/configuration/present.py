@@ -34,7 +34,7 @@ from quorate.model.fencing import FenceDevice
 from quorate.model.resources.dependency import format_dependency
 from quorate.model.resources.names import full_name
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue
-from quorate.model.resources.workload import ALL_COPIES, GroupSetSpec, GroupSpec, ResourceSpec
+from quorate.model.resources.workload import ALL_INSTANCES, GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.schema.checks import CheckSettings
 from quorate.schema.configuration import (
     AlertReceiverEntry,
@@ -188,7 +188,7 @@ def differing(
     """Return the settings of a record that differ from their defaults. `defaults` replaces some of the defaults."""
     special = defaults or {}
     values = values_of(record, definitions)
-    values |= {"copies": "all"} if values.get("copies") == ALL_COPIES else {}
+    values |= {"copies": "all"} if values.get("copies") == ALL_INSTANCES else {}
     return {d.name: values[d.name] for d in definitions if values[d.name] != special.get(d.name, d.default)}
 
 

@@ -70,8 +70,10 @@ def _exist(commands: FileCommands, member: _Member) -> tuple[Settings] | None:
             possible_owners=entry.possible_owners,
         )
         violations, later = commands.given.violations.get(member.full_name, ()), set(entry.secrets) - secrets.keys()
-        copies = commands.given.copies.get(member.full_name)
-        create = partial(resource_definition.create_resource, violations=violations, later_secrets=later, copies=copies)
+        copies = commands.given.running_on.get(member.full_name)
+        create = partial(
+            resource_definition.create_resource, violations=violations, later_secrets=later, running_on=copies
+        )
         is_made = commands.create(member.name, path, create, new)
         return (settings,) if is_made else None
     manifest = commands.types.find(entry.type)

@@ -19,13 +19,13 @@ from quorate.model.shown_text import listed
 _STORED_ONCE = (keys.SPEC_GROUP, keys.SPEC_RESOURCE, keys.INTENT_GROUP)
 
 
-def copy_problems(view: ClusterView, writes: Sequence[Write], types: TypeCatalogue) -> list[Problem]:
+def clone_problems(view: ClusterView, writes: Sequence[Write], types: TypeCatalogue) -> list[Problem]:
     """Return the clone-related problems that these writes would add. Every change of a resource writes its group."""
     wrong = [one.key for one in writes if AT in one.key and one.key.startswith(_STORED_ONCE)]
     assert not wrong, f"an instance has no records of its own: {wrong}"
     of_groups = [one for one in writes if one.key.startswith(keys.SPEC_GROUP)]
     specs = (decode(one.value, GroupSpec, one.key) for one in of_groups if isinstance(one, Put))
-    if not of_groups or not (view.copied or view.needing or any(one.has_copies or one.needs_copy_of for one in specs)):
+    if not of_groups or not (view.copied or view.needing or any(one.is_cloned or one.needs_copy_of for one in specs)):
         return []
     changed = view.copy_with_writes((one.key, one.value if isinstance(one, Put) else None) for one in writes)
     before = list(_problems(view, types))

@@ -15,7 +15,7 @@ from quorate.control.execution.change import Change, ChangeContext
 from quorate.control.execution.change_record import with_previous_values
 from quorate.control.execution.clear_secrets import with_clear_secret_warnings
 from quorate.control.execution.context import Context
-from quorate.control.execution.copy_rules import copy_problems
+from quorate.control.execution.copy_rules import clone_problems
 from quorate.control.execution.resource_types import with_types_read
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
@@ -160,7 +160,7 @@ async def _execute(
 
     async def decide() -> Change[A]:
         change = command(context.view, snapshot, change_context)
-        if problems := copy_problems(context.view, change.writes, change_context.types):
+        if problems := clone_problems(context.view, change.writes, change_context.types):
             raise Refused(problems)
         return in_order(context.view, with_clear_secret_warnings(context.view, change))
 

@@ -11,7 +11,7 @@ from quorate.core.fencing.required_proof import missing_proof
 from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, error
-from quorate.model.resources.copies import copy_id, stored_id
+from quorate.model.resources.copies import instance_id, stored_id
 from quorate.model.resources.workload import (
     STOPPED_STATES,
     Assignment,
@@ -34,9 +34,9 @@ def most_active(view: ClusterView, resource: ResourceSpec) -> ResourceSpec:
 
     Return the resource itself if its group is not cloned.
     """
-    nodes = sorted(view.copies.get(resource.group, ()))
-    copies = [known.record for node in nodes if (known := view.resources.get(copy_id(resource.id, node)))]
-    living = [one for one in copies if may_be_active(view, view.assignments[one.group].record)]
+    nodes = sorted(view.instances.get(resource.group, ()))
+    instances = [known.record for node in nodes if (known := view.resources.get(instance_id(resource.id, node)))]
+    living = [one for one in instances if may_be_active(view, view.assignments[one.group].record)]
     states = {one.id: resource_status(view, one).state for one in living}
     return next((one for state in _MOST_ACTIVE_FIRST for one in living if states[one.id] == state), resource)
 
@@ -52,7 +52,7 @@ def resource_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus
 
     Without such a report, the resource counts as offline (rule 14).
     """
-    resource = most_active(view, resource) if view.copies.get(resource.group) else resource
+    resource = most_active(view, resource) if view.instances.get(resource.group) else resource
     status = last_report(view, resource.group)
     known = status.resources.get(resource.id) if status is not None else None
     return known or ResourceStatus(state="offline")
@@ -77,8 +77,8 @@ def is_acknowledged(view: ClusterView, group: str) -> bool:
     Without this check, a group that was just started and then stopped could look offline too early. Also return True if
     the group has no live owner, because then nobody has to acknowledge the intent.
     """
-    if copies := view.copies.get(group):
-        return all(is_acknowledged(view, copy) for copy in copies.values())
+    if instances := view.instances.get(group):
+        return all(is_acknowledged(view, instance) for instance in instances.values())
     intent, assignment = view.intents.get(group), assignment_of(view, group)
     if intent is None or assignment is None:
         return True
@@ -94,7 +94,7 @@ def shown_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
 
     This is what the owner last reported, unless the owner's incarnation is over (rule 14).
     """
-    resource = most_active(view, resource) if view.copies.get(resource.group) else resource
+    resource = most_active(view, resource) if view.instances.get(resource.group) else resource
     assignment = assignment_of(view, resource.group)
     owner = view.authority.members.get(assignment.owner) if assignment is not None else None
     if assignment is None or owner is None:
@@ -126,8 +126,8 @@ def state_of(view: ClusterView, group: str) -> GroupState:
     A group without resources is offline. Non-critical resources that could not start are ignored. A group that should
     be online, but that the cluster does not start, is on hold. A cloned group is online as long as one instance is.
     """
-    if view.copies.get(group) or (group in view.groups and view.groups[group].record.has_copies):
-        states_seen = {state_of(view, copy) for copy in view.copies.get(group, {}).values()}
+    if view.instances.get(group) or (group in view.groups and view.groups[group].record.is_cloned):
+        states_seen = {state_of(view, instance) for instance in view.instances.get(group, {}).values()}
         order: tuple[GroupState, ...] = ("online", "partly_online", "starting", "suspended", "failed", "stopping")
         is_held = not states_seen and wants_online(view.intent(group)) and bool(view.resources_of.get(group))
         return next((state for state in order if state in states_seen), "on_hold" if is_held else "offline")
@@ -162,7 +162,7 @@ def is_group_offline(view: ClusterView, group: str) -> bool:
     intent = view.intent(group)
     wanted = wants_online(intent)
     quiet = all(resource_status(view, resource).state in STOPPED_STATES for resource in members.values())
-    return not wanted and quiet and is_acknowledged(view, group) and not view.copies.get(group)
+    return not wanted and quiet and is_acknowledged(view, group) and not view.instances.get(group)
 
 
 def is_in_desired_state(view: ClusterView, group: str) -> bool:

@@ -19,7 +19,7 @@ from quorate.model.incident import Incident, incident_sort_key
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error, quoted
 from quorate.model.records import Guard, guard
-from quorate.model.resources.copies import AT, copy_id, stored_id
+from quorate.model.resources.copies import AT, instance_id, stored_id
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
 from quorate.model.topology import NetworkSpec
 
@@ -39,43 +39,43 @@ def find_group(view: ClusterView, name: str, problems: list[Problem], where: str
     """Return the stored group with this name or id. A clone instance is refused: it has no records of its own."""
     found = view.stored_groups.get(name)
     spec = found.record if found else view.find(view.stored_groups, name)
-    if spec is None and (copy := named_copy(view, name)) is not None:
-        problems.append(error("name_of_a_copy", where=where, name=name, stored=copy[0].name))
+    if spec is None and (instance := parse_instance_name(view, name)) is not None:
+        problems.append(error("name_of_a_copy", where=where, name=name, stored=instance[0].name))
     elif spec is None and (group := view.copied.get(name.partition(AT)[0].casefold())) is not None:
-        copies = (f"{group.name}{AT}{known.record.name}" for known in view.nodes.values())
-        problems.append(unknown_name("group", name, copies, where))
+        instances = (f"{group.name}{AT}{known.record.name}" for known in view.nodes.values())
+        problems.append(unknown_name("group", name, instances, where))
     elif spec is None:
         problems.append(unknown_name("group", name, [k.record.name for k in view.stored_groups.values()], where))
     return spec
 
 
-def named_copy(view: ClusterView, name: str) -> tuple[GroupSpec, NodeSpec] | None:
+def parse_instance_name(view: ClusterView, name: str) -> tuple[GroupSpec, NodeSpec] | None:
     """Return the group and the node for an instance name such as `proxy@node2`, even if it is not running."""
     own, at, node_part = name.partition(AT)
     group = find_group(view, own, []) if at else None
-    node = find_node(view, node_part, []) if group is not None and group.has_copies else None
+    node = find_node(view, node_part, []) if group is not None and group.is_cloned else None
     return (group, node) if group is not None and node is not None else None
 
 
-def find_group_or_copy(view: ClusterView, name: str, problems: list[Problem]) -> GroupSpec | None:
+def find_group_or_instance(view: ClusterView, name: str, problems: list[Problem]) -> GroupSpec | None:
     """Return the group or clone instance with this name or id."""
-    if (copy := named_copy(view, name)) is None:
+    if (instance := parse_instance_name(view, name)) is None:
         return find_group(view, name, problems)
-    group, node = copy
-    if (known := view.groups.get(copy_id(group.id, node.node))) is None:
+    group, node = instance
+    if (known := view.groups.get(instance_id(group.id, node.node))) is None:
         problems.append(error("copy_does_not_run", where="group", group=group.name, node=node.name))
     return known.record if known is not None else None
 
 
-def find_resource_or_copy(view: ClusterView, name: str, problems: list[Problem]) -> ResourceSpec | None:
+def find_instance_resource(view: ClusterView, name: str, problems: list[Problem]) -> ResourceSpec | None:
     """Return the resource with this name or id, including that of an instance, such as `proxy@node2/haproxy`."""
     if known := view.resources.get(name):
         return known.record
     group_name, _, own = name.rpartition("/")
-    if (copy := named_copy(view, group_name)) is None:
+    if (instance := parse_instance_name(view, group_name)) is None:
         return find_resource(view, name, problems)
-    stored = find_resource(view, f"{copy[0].id}/{own}", problems)
-    group = find_group_or_copy(view, group_name, problems)
+    stored = find_resource(view, f"{instance[0].id}/{own}", problems)
+    group = find_group_or_instance(view, group_name, problems)
     return view.member(group.id, own) if stored is not None and group is not None else None
 
 
@@ -86,8 +86,8 @@ def find_resource(
     if known := view.stored_resources.get(name):
         return known.record
     group_name, has_group, own = name.rpartition("/")
-    if (copy := named_copy(view, group_name)) is not None:
-        problems.append(error("name_of_a_copy", where=where, name=name, stored=f"{copy[0].name}/{own}"))
+    if (instance := parse_instance_name(view, group_name)) is not None:
+        problems.append(error("name_of_a_copy", where=where, name=name, stored=f"{instance[0].name}/{own}"))
         return None
     specs = [known.record for known in view.stored_resources.values()]
     found = [spec for spec in specs if spec.name.casefold() == own.casefold()]

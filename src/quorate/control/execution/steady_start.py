@@ -86,8 +86,8 @@ async def try_new_checks(context: Context, changed: str, timeout_s: float, *, un
 
 
 def _members(view: ClusterView, group_or_resource: str) -> Iterable[ResourceSpec]:
-    if copies := view.copies.get(group_or_resource):
-        return [spec for copy in copies.values() for spec in view.resources_of.get(copy, {}).values()]
+    if instances := view.instances.get(group_or_resource):
+        return [spec for instance in instances.values() for spec in view.resources_of.get(instance, {}).values()]
     resource = view.resources.get(group_or_resource)
     return [resource.record] if resource is not None else view.resources_of.get(group_or_resource, {}).values()
 

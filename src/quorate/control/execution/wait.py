@@ -20,7 +20,7 @@ from quorate.control.execution.group_state import (
 )
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import groups_that_need, health_of, is_copy, working_nodes
+from quorate.core.copies import groups_that_need, health_of, is_clone_instance, working_nodes
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.copies import obstacle_to_end
 from quorate.core.failover.decide import decide
@@ -33,7 +33,7 @@ from quorate.core.quorum.light_witness_view import record_settled
 from quorate.core.quorum.votes import MAX_VOTERS, NodeVote, VoteState, may_vote
 from quorate.model.nodes import NodeSpec
 from quorate.model.quorum.configuration import MEMBER_MODELS
-from quorate.model.resources.copies import copy_node, stored_id
+from quorate.model.resources.copies import instance_node, stored_id
 from quorate.model.resources.workload import (
     CORE_ADDRESS,
     CORE_GROUP,
@@ -99,8 +99,8 @@ def group_online(group: str, target: int = 0, move: str = "") -> Condition:
         stored = stored_id(group)
         if not view.resources_of.get(stored) or not wants_online(view.intent(stored)):
             return "failed"  # the group is deleted, has no resources that could be online, or should be offline
-        if view.groups[stored].record.has_copies:
-            return _copies_online(view, group)
+        if view.groups[stored].record.is_cloned:
+            return _instances_online(view, group)
         if target:
             return moved(view)
         if is_in_desired_state(view, group):
@@ -110,17 +110,17 @@ def group_online(group: str, target: int = 0, move: str = "") -> Condition:
     return check
 
 
-def _copies_online(view: ClusterView, group: str) -> Outcome:
+def _instances_online(view: ClusterView, group: str) -> Outcome:
     """Return `done` if all instances that can run, or the one that `group` names, work. `failed` if one failed."""
     spec = view.groups[stored_id(group)].record
     decided = decide(PlacementState(view), spec, DecisionTime(0.0))
-    copies = [group] if is_copy(group) else view.running_as(group)
+    instances = [group] if is_clone_instance(group) else view.running_as(group)
     if decided.decisions or spec.id in view.assignments or not is_acknowledged(view, spec.id):
         return "pending"
-    found = {health_of(view, copy) for copy in copies}
+    found = {health_of(view, instance) for instance in instances}
     if "starts" in found or any(why.code == "copy_starts" for why in decided.waits):
         return "pending"
-    is_enough = not is_copy(group) and len(working_nodes(view, group)) >= spec.copies
+    is_enough = not is_clone_instance(group) and len(working_nodes(view, group)) >= spec.copies
     return "done" if is_enough or ("works" in found and "failed" not in found) else "failed"
 
 
@@ -162,8 +162,8 @@ def group_offline(group: str) -> Condition:
     def check(view: ClusterView) -> Outcome:
         if group not in view.groups or is_group_offline(view, group):
             return "done"
-        if is_copy(group) and any(
-            _cannot_leave(view, one) for one in groups_of(view, copy_node(group)) if _needs(view, one, group)
+        if is_clone_instance(group) and any(
+            _cannot_leave(view, one) for one in groups_of(view, instance_node(group)) if _needs(view, one, group)
         ):
             return "failed"
         return "failed" if is_acknowledged(view, group) and _is_stop_blocked(view, group) else "pending"
@@ -286,7 +286,7 @@ def node_drained(node: int) -> Condition:
 def _cannot_leave(view: ClusterView, group: str) -> bool:
     """Return True if no other node can take the group, or if it is a clone instance that must keep running."""
     now = view.assignments[group].record
-    if is_copy(group):
+    if is_clone_instance(group):
         return now.phase == "run" and obstacle_to_end(view, now, Reason(code="node_draining")) is not None
     return (
         not now.is_moving
@@ -294,8 +294,8 @@ def _cannot_leave(view: ClusterView, group: str) -> bool:
     )
 
 
-def _needs(view: ClusterView, group: str, copy: str) -> bool:
-    return not is_copy(group) and view.groups[group].record.name in groups_that_need(view, copy)
+def _needs(view: ClusterView, group: str, instance: str) -> bool:
+    return not is_clone_instance(group) and view.groups[group].record.name in groups_that_need(view, instance)
 
 
 def groups_of(view: ClusterView, node: int) -> list[str]:
@@ -359,8 +359,8 @@ def node_restarted(node: int, previous: str) -> Condition:
 
 def _has_failed_for_good(view: ClusterView, group: str) -> bool:
     """Return True if a resource that should be online has failed permanently, and the group stays on its node."""
-    if copies := view.copies.get(group):
-        return all(_has_failed_for_good(view, copy) for copy in copies.values())
+    if instances := view.instances.get(group):
+        return all(_has_failed_for_good(view, instance) for instance in instances.values())
     assignment = assignment_of(view, group)
     if assignment is None or assignment.is_moving or group not in view.groups:
         return False

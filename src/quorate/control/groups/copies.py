@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
 from quorate.control.execution.lookup import guard_group, guard_intent
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import health_of, is_copy
+from quorate.core.copies import health_of, is_clone_instance
 from quorate.core.explain.remedies import steps_to_accept_group
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
@@ -14,20 +14,20 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error
-from quorate.model.resources.copies import copy_id
+from quorate.model.resources.copies import instance_id
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec, wants_online
 from quorate.model.shown_text import listed
 
 
-def start_copy(view: ClusterView, group: GroupSpec, node: NodeSpec, context: ChangeContext) -> Change[ChangeResult]:
+def start_instance(view: ClusterView, group: GroupSpec, node: NodeSpec, context: ChangeContext) -> Change[ChangeResult]:
     """Allow an instance on this node again, and reset the failure counts.
 
     If the group is stopped, only this instance starts.
     """
-    intent, copy = view.intent(group.id), copy_id(group.id, node.node)
-    if node.node not in intent.stopped_on and health_of(view, copy) == "works":
-        return no_change(ChangeResult(id=copy, name=view.group_name(copy), changed=False))
-    if copy not in view.groups and (why := placement_violation(view, group, node.node, runs=True)) is not None:
+    intent, instance = view.intent(group.id), instance_id(group.id, node.node)
+    if node.node not in intent.stopped_on and health_of(view, instance) == "works":
+        return no_change(ChangeResult(id=instance, name=view.group_name(instance), changed=False))
+    if instance not in view.groups and (why := placement_violation(view, group, node.node, runs=True)) is not None:
         steps = "; ".join(steps_to_accept_group(PlacementState(view), group, [why])) or "remove this cause first"
         reason = in_words(view, why)
         raise Refused(
@@ -41,24 +41,24 @@ def start_copy(view: ClusterView, group: GroupSpec, node: NodeSpec, context: Cha
         clear_failures=intent.clear_failures + 1,
         online_requested_at_s=context.at_s,
     )
-    return _change(view, group, copy, wanted, context, "online")
+    return _change(view, group, instance, wanted, context, "online")
 
 
-def stop_copy(view: ClusterView, group: GroupSpec, node: NodeSpec, context: ChangeContext) -> Change[ChangeResult]:
+def stop_instance(view: ClusterView, group: GroupSpec, node: NodeSpec, context: ChangeContext) -> Change[ChangeResult]:
     """Stop the instance on one node, after the groups that need it have left. It stays stopped until requested."""
-    intent, copy = view.intent(group.id), copy_id(group.id, node.node)
+    intent, instance = view.intent(group.id), instance_id(group.id, node.node)
     if node.node in intent.stopped_on or not wants_online(intent):
-        return no_change(ChangeResult(id=copy, name=view.group_name(copy), changed=False))
+        return no_change(ChangeResult(id=instance, name=view.group_name(instance), changed=False))
     wanted = replace(intent, stopped_on=tuple(sorted((*intent.stopped_on, node.node))))
-    return _change(view, group, copy, wanted, context, "offline")
+    return _change(view, group, instance, wanted, context, "offline")
 
 
 def _change(
-    view: ClusterView, group: GroupSpec, copy: str, intent: GroupIntent, context: ChangeContext, verb: str
+    view: ClusterView, group: GroupSpec, instance: str, intent: GroupIntent, context: ChangeContext, verb: str
 ) -> Change[ChangeResult]:
     guards = (guard_group(view, group.id), guard_intent(view, group.id))
     change = Change(
-        guards, (put(keys.INTENT_GROUP + group.id, intent),), ChangeResult(id=copy, name=view.group_name(copy))
+        guards, (put(keys.INTENT_GROUP + group.id, intent),), ChangeResult(id=instance, name=view.group_name(instance))
     )
     return audited(change, context, verb, "group")
 
@@ -75,9 +75,9 @@ def needed_problems(view: ClusterView, group: GroupSpec, name: str) -> list[Prob
     return [error("copies_needed", where="group", group=name, stored=group.name, needing=listed(sorted(names)))]
 
 
-def refuse_all_copies(view: ClusterView, about: GroupSpec | ResourceSpec) -> None:
+def require_single_instance(view: ClusterView, about: GroupSpec | ResourceSpec) -> None:
     """Raise Refused if a command for a single running program names a whole cloned group, or one of its resources."""
     group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
-    if not is_copy(group.id) and (copies := view.running_as(group.id)) and group.has_copies:
-        example = view.group_name(copies[0]) + ("" if about is group else f"/{about.name}")
+    if not is_clone_instance(group.id) and (instances := view.running_as(group.id)) and group.is_cloned:
+        example = view.group_name(instances[0]) + ("" if about is group else f"/{about.name}")
         raise Refused([error("name_one_copy", where="group", group=group.name, example=example)])

@@ -10,10 +10,17 @@ from typing import Any, Final
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
 from quorate.control.execution.group_state import assignment_of, is_group_offline, state_of
-from quorate.control.execution.lookup import find_group, find_nodes, guard_group, guard_intent, named_copy, require
+from quorate.control.execution.lookup import (
+    find_group,
+    find_nodes,
+    guard_group,
+    guard_intent,
+    parse_instance_name,
+    require,
+)
 from quorate.control.execution.names import name_keys, name_problems, name_taken, unknown_name
 from quorate.control.groups.checkpoints import resource_data_deletions
-from quorate.control.groups.copies import needed_problems, start_copy, stop_copy
+from quorate.control.groups.copies import needed_problems, start_instance, stop_instance
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.placement_warnings import placement_warnings
 from quorate.control.groups.requirements import (
@@ -29,7 +36,7 @@ from quorate.core.failover.failed_check import would_leave
 from quorate.core.failover.replica_answers import replica_answers
 from quorate.core.fencing.required_proof import missing_proof, missing_proofs_for_loss
 from quorate.core.placement.choose import choose, placement_violation
-from quorate.core.placement.filters import BY_COPIES, BY_RULE, demands, rule_against
+from quorate.core.placement.filters import BY_RULE, INSTANCE_CODES, demands, rule_against
 from quorate.core.placement.state import EMPTYING_REASONS, PlacementState
 from quorate.core.reasons import in_words, node_name
 from quorate.model import keys
@@ -37,7 +44,7 @@ from quorate.model.base import replace
 from quorate.model.common_properties import GROUP, fields_of, read_common
 from quorate.model.problems import Problem, Refused, error, has_errors, quoted, warning
 from quorate.model.records import Guard, Put, guard
-from quorate.model.resources.copies import copy_id, stored_id
+from quorate.model.resources.copies import instance_id, stored_id
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AcceptedLoss
 from quorate.model.resources.workload import GroupSpec, Move, Reason, wants_online
@@ -45,7 +52,7 @@ from quorate.model.shown_text import readable
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.groups import NewGroup
 
-REPORTED_ELSEWHERE: Final = EMPTYING_REASONS | BY_COPIES | {"node_in_maintenance"}
+REPORTED_ELSEWHERE: Final = EMPTYING_REASONS | INSTANCE_CODES | {"node_in_maintenance"}
 """Reasons against an owner that `owner_problems` does not report.
 
 A node that is down or stopping loses the group anyway, `maintenance_problems` reports maintenance, and a group waits
@@ -102,7 +109,7 @@ def change_group(
         node, where = node_name(view, needed_proof.node), "properties.required_proof"
         raise Refused([error("required_proof_in_use", where=where, group=spec.name, node=node)])
     warnings = placement_warnings(view, changed)
-    if changed.has_copies != spec.has_copies and wants_online(view.intent(spec.id)):
+    if changed.is_cloned != spec.is_cloned and wants_online(view.intent(spec.id)):
         warnings += (warning("copies_restart_group", where="properties.copies", group=spec.name),)
     change = Change(
         guards=(guard_group(view, spec.id), *_owner_guards(view, spec.id)),
@@ -168,7 +175,7 @@ def delete_group(
         guards.append(guard(keys.ASSIGNMENT + spec.id, known))
     for (node, group), status in view.facts.items():
         if group != spec.id == stored_id(group):
-            deleted_keys += [keys.GROUP_DATA + group, *(keys.STORED_VALUES + copy_id(own, node) for own in members)]
+            deleted_keys += [keys.GROUP_DATA + group, *(keys.STORED_VALUES + instance_id(own, node) for own in members)]
         if stored_id(group) == spec.id:
             # No resource may have started meanwhile, so the last reports of the owners must not have changed.
             deleted_keys.append(keys.status_group(node, group))
@@ -200,8 +207,8 @@ def group_online(
     With `on_present_owner`, it starts on its current owner, or moves to the best other node if a rule forbids that.
     With `accept_loss`, it continues without its missing replicas.
     """
-    copy = named_copy(view, name)
-    spec = copy[0] if copy is not None else require(find_group, view, name)
+    instance = parse_instance_name(view, name)
+    spec = instance[0] if instance is not None else require(find_group, view, name)
     move = _move_to_other_node(view, spec, change_context) if on_present_owner else None
     problems = owner_problems(view, spec) if on_present_owner and move is None else []
     problems += maintenance_problems(view, spec, change_context.at_s)
@@ -211,10 +218,10 @@ def group_online(
     loss = _accepted_loss(view, spec, change_context, problems) if accept_loss else view.intent(spec.id).accepted_loss
     if has_errors(problems):
         raise Refused(problems)
-    if copy is not None:
-        return start_copy(view, *copy, change_context)
+    if instance is not None:
+        return start_instance(view, *instance, change_context)
     intent = view.intent(spec.id)
-    is_whole = not intent.stopped_on and len(working_nodes(view, spec.id)) == len(view.copies.get(spec.id, ()))
+    is_whole = not intent.stopped_on and len(working_nodes(view, spec.id)) == len(view.instances.get(spec.id, ()))
     if intent.persistent_state and not intent.own_states and state_of(view, spec.id) == "online" and is_whole:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     wanted = replace(
@@ -283,8 +290,8 @@ def group_offline(
 
     With `force`, a cloned group stops even if other groups need it.
     """
-    if (copy := named_copy(view, name)) is not None:
-        return stop_copy(view, *copy, change_context)
+    if (instance := parse_instance_name(view, name)) is not None:
+        return stop_instance(view, *instance, change_context)
     spec = require(find_group, view, name)
     intent = view.intent(spec.id)
     if not wants_online(intent) and intent.move is None:

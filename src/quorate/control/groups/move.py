@@ -39,7 +39,7 @@ def move_group(
     if spec is None or problems:
         raise Refused(problems)
     intent, assignment = view.intent(spec.id), assignment_of(view, spec.id)
-    if spec.has_copies:
+    if spec.is_cloned:
         problems.append(error("copies_do_not_move", where="group", group=spec.name))
     elif assignment is None:
         problems.append(error("group_without_owner", where="group", group=spec.name))

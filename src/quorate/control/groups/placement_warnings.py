@@ -6,7 +6,7 @@ import zoneinfo
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.placement.choose import placement_violation
-from quorate.core.placement.filters import BY_COPIES, BY_OTHERS
+from quorate.core.placement.filters import BY_OTHERS, INSTANCE_CODES
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words
 from quorate.model.base import replace
@@ -23,9 +23,9 @@ def placement_warnings(view: ClusterView, spec: GroupSpec) -> tuple[Problem, ...
     if (spec.failback_window_start == -1) != (spec.failback_window_end == -1):
         missing = "failback_window_start" if spec.failback_window_start == -1 else "failback_window_end"
         found.append(warning("failback_window_half", where=f"properties.{missing}", property=missing))
-    copies = (replace(spec, id=own, name=view.group_name(own)) for own in view.copies.get(spec.id, {}).values())
+    instances = (replace(spec, id=own, name=view.group_name(own)) for own in view.instances.get(spec.id, {}).values())
     state = PlacementState(view)
-    return (*found, *(one for group in (spec, *copies) for one in _broken_rule_warnings(state, group)))
+    return (*found, *(one for group in (spec, *instances) for one in _broken_rule_warnings(state, group)))
 
 
 def _source_warnings(view: ClusterView, spec: GroupSpec) -> list[Problem]:
@@ -60,7 +60,7 @@ def _broken_rule_warnings(placement_state: PlacementState, spec: GroupSpec) -> l
     if not has_rules or known is None or known.record.phase != "run" or not wants_online(view.intent(spec.id)):
         return []
     found = placement_violation(placement_state, spec, known.record.owner)
-    if found is None or found.code not in BY_OTHERS - BY_COPIES | {"label_missing"}:
+    if found is None or found.code not in BY_OTHERS - INSTANCE_CODES | {"label_missing"}:
         return []
     reason = in_words(view, found)
     return [warning("rule_broken", where=f"group.{spec.name}", group=spec.name, reason=reason)]

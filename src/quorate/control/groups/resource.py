@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
 from quorate.control.execution.group_state import assignment_of, resource_status
-from quorate.control.execution.lookup import find_resource, find_resource_or_copy, guard_group, guard_intent, require
+from quorate.control.execution.lookup import find_instance_resource, find_resource, guard_group, guard_intent, require
 from quorate.control.execution.names import name_problems, name_taken
 from quorate.control.groups.checkpoints import resource_data_deletions
-from quorate.control.groups.copies import needed_problems, refuse_all_copies
+from quorate.control.groups.copies import needed_problems, require_single_instance
 from quorate.control.groups.group import owner_problems
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import deletion_guards, deletion_problems, locked_problems, online_problems
@@ -84,8 +84,8 @@ def resource_offline(
 
 def resource_fail(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
     """Simulate a failure of a resource. The cluster counts it as a real one (FailClusterResource)."""
-    spec = require(find_resource_or_copy, view, name)
-    refuse_all_copies(view, spec)
+    spec = require(find_instance_resource, view, name)
+    require_single_instance(view, spec)
     intent, assignment = view.intent(spec.group), assignment_of(view, spec.group)
     problems = not_online_problems(view, spec, frozenset({"online", "starting"}))
     if assignment is None or problems:

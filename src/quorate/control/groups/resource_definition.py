@@ -28,7 +28,7 @@ from quorate.control.groups.dependencies import (
 from quorate.control.groups.durability import combination_problems, durability_problems
 from quorate.control.groups.replicated_disks import replicated_disk_problems
 from quorate.control.groups.requirements import clear_secret_problems, instance_problems
-from quorate.control.groups.second_copy import Copies, second_copy_problems
+from quorate.control.groups.second_copy import RunningOn, already_running_problems
 from quorate.control.groups.secret_properties import secret_problems
 from quorate.control.groups.writes import change_resource_spec
 from quorate.core.cluster_view import ClusterView
@@ -48,7 +48,7 @@ from quorate.model.common_properties import (
 )
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import guard
-from quorate.model.resources.copies import copy_id
+from quorate.model.resources.copies import instance_id
 from quorate.model.resources.dependency import Expression
 from quorate.model.resources.node_values import AT, general_values, property_of, values_on
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyValue, TakesEffect
@@ -124,12 +124,12 @@ def create_resource(
     *,
     violations: Iterable[Problem] = (),
     later_secrets: Collection[str] = (),
-    copies: Copies | None = None,
+    running_on: RunningOn | None = None,
     stays_offline: bool = False,
 ) -> Change[ChangeResult]:
     """Create a resource. If its group should be online, the resource starts immediately.
 
-    `later_secrets` names secret properties whose values are set later, although the type may require them. `copies`
+    `later_secrets` names secret properties whose values are set later, although the type may require them. `running_on`
     says where the resource is already running. With `stays_offline`, it may have the same address as another resource.
     """
     types, problems = change_context.types, [*name_problems(request.name, "name"), *violations]
@@ -161,7 +161,7 @@ def create_resource(
         expression = read_dependency(view, request.depends_on, group.id, change_context.id, request.name, problems)
         after = read_start_order(view, request.starts_after, group.id, change_context.id, problems)
         problems += resource_cycle_problems(view, group.id, change_context.id, request.name, expression, after)
-        problems += second_copy_problems(view, group, owners, copies) if copies is not None else []
+        problems += already_running_problems(view, group, owners, running_on) if running_on is not None else []
     if group is None or manifest is None or has_errors(problems):
         raise Refused(problems)
     plain = ResourceSpec(
@@ -495,8 +495,8 @@ def _replica_warnings(manifest: Manifest, values: Mapping[str, PropertyValue]) -
 
 
 def _owner_removed_problems(view: ClusterView, spec: ResourceSpec, owners: tuple[int, ...]) -> list[Problem]:
-    if copies := view.copies.get(spec.group):
-        named = (view.resources.get(copy_id(spec.id, node)) for node in sorted(copies))
+    if instances := view.instances.get(spec.group):
+        named = (view.resources.get(instance_id(spec.id, node)) for node in sorted(instances))
         return [one for known in named if known for one in _owner_removed_problems(view, known.record, owners)]
     assignment = assignment_of(view, spec.group)
     if assignment is None or not owners or assignment.owner in owners:

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, no_change
 from quorate.control.execution.group_state import assignment_of, resource_status
-from quorate.control.execution.lookup import find_resource_or_copy
+from quorate.control.execution.lookup import find_instance_resource
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.control.groups.copies import refuse_all_copies
+from quorate.control.groups.copies import require_single_instance
 from quorate.control.groups.maintenance import request_problems, until_s, verb_of
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
@@ -32,10 +32,10 @@ def set_resource_maintenance(
 ) -> Change[ChangeResult]:
     """Start, extend or end the maintenance of a resource. Raises Refused with every problem."""
     problems = request_problems(request, change_context)
-    spec = find_resource_or_copy(view, name, problems)
+    spec = find_instance_resource(view, name, problems)
     if spec is None:
         raise Refused(problems)
-    refuse_all_copies(view, spec)
+    require_single_instance(view, spec)
     if request.on:
         problems += _problems(view, spec, change_context.types)
     if problems:

@@ -10,12 +10,12 @@ from collections.abc import Callable, Mapping
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult
 from quorate.control.execution.group_state import assignment_of, resource_status
 from quorate.control.execution.lookup import (
-    find_group_or_copy,
-    find_resource_or_copy,
+    find_group_or_instance,
+    find_instance_resource,
     require,
 )
 from quorate.control.execution.wait import Condition, Outcome
-from quorate.control.groups.copies import refuse_all_copies
+from quorate.control.groups.copies import require_single_instance
 from quorate.control.groups.group import group_online, owner_problems
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import locked_problems, online_problems
@@ -23,7 +23,7 @@ from quorate.control.groups.resource import resource_online, with_dependents
 from quorate.control.groups.resource_maintenance import not_online_problems, without_maintenance
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_copy
+from quorate.core.copies import is_clone_instance
 from quorate.model.base import replace
 from quorate.model.problems import Refused, has_errors
 from quorate.model.resources.workload import STOPPED_STATES, FailRequest, GroupSpec, ResourceSpec, should_be_online
@@ -33,7 +33,7 @@ def restart_group(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
 ) -> Change[ChangeResult]:
     """Stop all resources of a group and start them again. If none is running, just start the group."""
-    spec = require(find_group_or_copy, view, name)
+    spec = require(find_group_or_instance, view, name)
     members = view.resources_of.get(spec.id, {})
     if not any(_runs(view, one) for one in members.values()):
         return group_online(view, name, change_context, ignore_locked=ignore_locked)
@@ -44,8 +44,8 @@ def restart_resource(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
 ) -> Change[ChangeResult]:
     """Restart a resource and its dependents. If it is not running, just start it."""
-    spec = require(find_resource_or_copy, view, name)
-    if not _runs(view, spec) and is_copy(spec.id):
+    spec = require(find_instance_resource, view, name)
+    if not _runs(view, spec) and is_clone_instance(spec.id):
         return group_online(view, spec.group, change_context, ignore_locked=ignore_locked)
     if not _runs(view, spec):
         return resource_online(view, name, change_context, ignore_locked=ignore_locked)
@@ -65,7 +65,7 @@ def _restart(
     ignore_locked: bool,
 ) -> Change[ChangeResult]:
     """Request the restart, unless something could not start again afterwards."""
-    refuse_all_copies(view, about)
+    require_single_instance(view, about)
     group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
     intent, assignment, members = view.intent(group.id), assignment_of(view, group.id), view.resources_of[group.id]
     running = [one for one in resources.values() if _runs(view, one)]

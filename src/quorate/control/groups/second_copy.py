@@ -16,23 +16,25 @@ from quorate.model.resources.workload import GroupSpec
 from quorate.model.shown_text import listed
 
 
-class Copies(LocalValue):
+class RunningOn(LocalValue):
     """The nodes on which a new resource is already running, and the nodes that are up but did not respond."""
 
     found_on: tuple[str, ...] = ()
     silent: tuple[str, ...] = ()
 
 
-def second_copy_problems(view: ClusterView, group: GroupSpec, owners: tuple[int, ...], copies: Copies) -> list[Problem]:
+def already_running_problems(
+    view: ClusterView, group: GroupSpec, owners: tuple[int, ...], running_on: RunningOn
+) -> list[Problem]:
     """Return a problem unless the resource is not running, or runs only on the node that will start it.
 
     `owners` are the possible owners of the resource.
     """
-    if copies.silent:
-        return [error("may_run_already", nodes=listed(copies.silent))]
-    if not copies.found_on or copies.found_on == (_certain_owner(view, group, owners),):
+    if running_on.silent:
+        return [error("may_run_already", nodes=listed(running_on.silent))]
+    if not running_on.found_on or running_on.found_on == (_certain_owner(view, group, owners),):
         return []
-    return [error("runs_already", where="possible_owners", nodes=listed(copies.found_on))]
+    return [error("runs_already", where="possible_owners", nodes=listed(running_on.found_on))]
 
 
 def _certain_owner(view: ClusterView, group: GroupSpec, owners: tuple[int, ...]) -> str:

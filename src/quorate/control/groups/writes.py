@@ -19,7 +19,7 @@ from quorate.model.base import replace
 from quorate.model.nodes import NodeIntent, NodeSpec
 from quorate.model.problems import Problem
 from quorate.model.records import Guard, Write, guard
-from quorate.model.resources.copies import copy_node, stored_id
+from quorate.model.resources.copies import instance_node, stored_id
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 
 MAX_GUARDED_GROUPS: Final = 400
@@ -65,9 +65,11 @@ def change_group_intent(
     group, kind = (about.id, "group") if isinstance(about, GroupSpec) else (about.group, "resource")
     name = about.name if isinstance(about, GroupSpec) else view.resource_name(about)
     other_guards = _placement_guards(view, view.groups[group].record) if verb == "online" else ()
-    if copy_node(group):  # only these requests can be about a single instance
+    if instance_node(group):  # only these requests can be about a single instance
         stored = view.intent(stored_id(group))
-        others = {own: one for own, one in stored.resource_maintenance.items() if copy_node(own) != copy_node(group)}
+        others = {
+            own: one for own, one in stored.resource_maintenance.items() if instance_node(own) != instance_node(group)
+        }
         intent = replace(
             stored,
             fail={**stored.fail, **intent.fail},

@@ -131,7 +131,7 @@ def stop_problems(view: ClusterView) -> list[Problem]:
             node=node_name(view, view.assignments[known.record.group].record.owner),
         )
         for known in sorted(view.resources.values(), key=lambda known: known.record.name)
-        if not view.copies.get(known.record.group)
+        if not view.instances.get(known.record.group)
         if (status := resource_status(view, known.record)).state == "unable_to_stop"
         and known.record.group in view.groups
     ]

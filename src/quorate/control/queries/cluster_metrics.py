@@ -171,11 +171,13 @@ def _states(context: ReadContext, only: frozenset[int] | None) -> Iterator[Metri
     resources = GaugeMetricFamily(
         "quorate_cluster_resource_state", "1 for the state of the resource.", labels=("group", "resource", "state")
     )
-    copies = GaugeMetricFamily("quorate_cluster_group_copies", "The number of instances that work.", labels=("group",))
+    instances = GaugeMetricFamily(
+        "quorate_cluster_group_copies", "The number of instances that work.", labels=("group",)
+    )
     for spec in view.copied.values() if only is None else ():
-        copies.add_metric((spec.name,), len(working_nodes(view, spec.id)))
+        instances.add_metric((spec.name,), len(working_nodes(view, spec.id)))
     for group, known in view.groups.items():
-        if known.record.has_copies and view.copies.get(group):
+        if known.record.is_cloned and view.instances.get(group):
             continue  # each instance has its own series, with the group's name and its node as the owner
         name, assignment = view.group_name(stored_id(group)), assignment_of(view, group)
         owner = names.get(assignment.owner, "") if assignment is not None else ""
@@ -184,4 +186,4 @@ def _states(context: ReadContext, only: frozenset[int] | None) -> Iterator[Metri
         groups.add_metric((name, owner, state_of(view, group)), 1)
         for member in view.resources_of.get(group, {}).values():
             resources.add_metric((known.record.name, member.name, state_of_resource(view, member)), 1)
-    yield from (groups, resources, copies)
+    yield from (groups, resources, instances)

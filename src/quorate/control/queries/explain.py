@@ -12,15 +12,15 @@ from typing import Final
 from quorate.control.execution.group_state import assignment_of, most_active, state_of, state_of_resource
 from quorate.control.execution.lookup import (
     find_group,
-    find_group_or_copy,
+    find_group_or_instance,
+    find_instance_resource,
     find_node,
-    find_resource_or_copy,
-    named_copy,
+    parse_instance_name,
     require,
 )
 from quorate.control.execution.read_context import ReadContext, as_of
 from quorate.control.local_time import decision_time_at
-from quorate.control.queries.objects import node_state, view_copies, view_reasons, view_replicas
+from quorate.control.queries.objects import node_state, view_instances, view_reasons, view_replicas
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.group import Explanation, explain_group
@@ -49,8 +49,10 @@ def now(context: ReadContext) -> DecisionTime:
 
 def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
     """Explain why a group is on its node, and why it does not run. Raises Refused if there is no such group."""
-    copy = named_copy(context.view, name)  # if the instance is not running, its group says why
-    spec = find_group_or_copy(context.view, name, []) or (copy[0] if copy else require(find_group, context.view, name))
+    instance = parse_instance_name(context.view, name)  # if the instance is not running, its group says why
+    spec = find_group_or_instance(context.view, name, []) or (
+        instance[0] if instance else require(find_group, context.view, name)
+    )
     found = explain_group(context.view, spec.id, now(context))
     state = state_of(context.view, spec.id)
     headline, earlier = _group_headline(context.view, spec.id, found, state)
@@ -80,7 +82,7 @@ def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
             for one in found.nodes
         ),
         replication=view_replicas(context.view, spec.id),
-        copies=view_copies(context.view, spec.id),
+        copies=view_instances(context.view, spec.id),
     )
 
 
@@ -90,7 +92,7 @@ def _group_headline(
     """Return the headline about a group, and how the group came to its node if that matters and is not part of it."""
     name, owner, assignment = found.group, found.owner_name, assignment_of(view, group)
     arrival = f", {found.arrival}" if found.arrival else ""
-    if found.running and view.groups[group].record.has_copies:
+    if found.running and view.groups[group].record.is_cloned:
         return f"{name} runs on {found.arrival}.", ()
     if found.running:
         verb = "is" if len(found.equally_good) == 1 else "are"
@@ -154,7 +156,7 @@ def explain_node_view(context: ReadContext, name: str) -> NodeExplanation:
 
 def explain_resource_view(context: ReadContext, name: str) -> ResourceExplanation:
     """Explain why a resource is in its state. Raises Refused if there is no such resource."""
-    spec = most_active(context.view, require(find_resource_or_copy, context.view, name))
+    spec = most_active(context.view, require(find_instance_resource, context.view, name))
     found = explain_resource(context.view, spec, now(context))
     state, assignment = state_of_resource(context.view, spec), assignment_of(context.view, spec.group)
     is_placed = assignment is not None and context.view.owner_is_up(assignment) and state != "offline"

@@ -13,7 +13,7 @@ from quorate.control.execution.group_state import assignment_of, most_active, sh
 from quorate.control.groups.resource_maintenance import maintenance_words
 from quorate.control.local_time import decision_time_at, time_words
 from quorate.core.cluster_view import ClusterView
-from quorate.core.explain.copies import describe_copies
+from quorate.core.explain.copies import describe_instances
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.health_check import check_warnings, check_words
 from quorate.core.explain.person_needed import steps_to_end_wait
@@ -104,7 +104,7 @@ def failure_problems(view: ClusterView, wall_s: float, outages: Sequence[Problem
     found: list[Problem] = []
     for known in sorted(view.resources.values(), key=lambda known: known.record.name):
         resource = known.record
-        if view.copies.get(resource.group):
+        if view.instances.get(resource.group):
             continue  # its instances are listed among the resources
         status = shown_status(view, resource)
         found += check_warnings(view, resource, status) + _restart_warnings(view, resource, status, wall_s)
@@ -177,7 +177,7 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
         return []
     where, is_out = f"group.{group.name}", is_out_of_service(view, group.id)
     if group.copies is not None and group.state == "online":
-        return _missing_copies(view, group, wall_s) if group.copies.working < group.copies.wanted else []
+        return _missing_instances(view, group, wall_s) if group.copies.working < group.copies.wanted else []
     if group.copies is not None:
         why = f": {_explained_cause(view, replace(group, state='offline'), wall_s)}" if explains else ""
         return [error("group_not_online", where=where, group=group.name, state=readable(group.state), why=why)]
@@ -207,9 +207,9 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
     return [error("group_failed", where=where, group=group.name, on=on, why=why, retry=retry)]
 
 
-def _missing_copies(view: ClusterView, group: GroupView, wall_s: float) -> list[Problem]:
+def _missing_instances(view: ClusterView, group: GroupView, wall_s: float) -> list[Problem]:
     """Return one warning for all instances of a cloned group that should be working but are not."""
-    found = describe_copies(view, view.groups[group.id].record, wall_s)
+    found = describe_instances(view, view.groups[group.id].record, wall_s)
     if not (missing := [one for one in found.nodes if one.is_missing]):
         return []
     why = "; ".join(one.why for one in missing[:3]) + (f"; and {len(missing) - 3} more" if missing[3:] else "")

@@ -12,10 +12,10 @@ from typing import assert_never
 from quorate.control.execution.group_state import assignment_of, shown_status, state_of, state_of_resource
 from quorate.control.execution.list_part import WHOLE_LIST, ListPart, choose_by_name
 from quorate.control.execution.lookup import (
-    find_group_or_copy,
+    find_group_or_instance,
+    find_instance_resource,
     find_node,
     find_resource,
-    find_resource_or_copy,
     require,
 )
 from quorate.control.execution.node_values import with_node_names
@@ -30,7 +30,7 @@ from quorate.control.queries.failures import (
 from quorate.control.queries.settings import view_settings
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.cluster_view import ClusterView
-from quorate.core.explain.copies import describe_copies
+from quorate.core.explain.copies import describe_instances
 from quorate.core.explain.health_check import check_words
 from quorate.core.explain.replicas import describe_replicas
 from quorate.core.failover.limit import counted_failovers
@@ -49,8 +49,8 @@ from quorate.model.resources.node_values import property_of
 from quorate.model.resources.properties import with_unit
 from quorate.model.resources.workload import Reason, ResourceSpec, should_be_online, shown_state
 from quorate.schema.objects import (
-    CopiesView,
-    CopyView,
+    CloneInstanceView,
+    CloneView,
     GroupList,
     GroupView,
     NodeList,
@@ -253,7 +253,7 @@ def view_group(view: ClusterView, group: str, *, with_defaults: bool = False) ->
         flags=tuple(dict.fromkeys(flag for resource in resources for flag in resource.flags)),
         resources=resources,
         replication=view_replicas(view, group),
-        copies=view_copies(view, group),
+        copies=view_instances(view, group),
         properties={
             **values,
             "required_proof": required_level(view, group),
@@ -264,18 +264,18 @@ def view_group(view: ClusterView, group: str, *, with_defaults: bool = False) ->
     )
 
 
-def view_copies(view: ClusterView, group: str) -> CopiesView | None:
+def view_instances(view: ClusterView, group: str) -> CloneView | None:
     """Return the instances of a cloned group, or None if the group is not cloned."""
-    if not (spec := view.groups[group].record).has_copies:
+    if not (spec := view.groups[group].record).is_cloned:
         return None
-    found = describe_copies(view, spec)
+    found = describe_instances(view, spec)
     nodes = tuple(
-        CopyView(
+        CloneInstanceView(
             node=node_name(view, one.node), state=state_of(view, one.copy) if one.copy else "offline", detail=one.why
         )
         for one in found.nodes
     )
-    return CopiesView(place=found.place, working=len(found.working), wanted=found.wanted, nodes=nodes)
+    return CloneView(place=found.place, working=len(found.working), wanted=found.wanted, nodes=nodes)
 
 
 def view_replicas(view: ClusterView, group: str) -> ReplicationView | None:
@@ -331,13 +331,13 @@ def show_node(context: ReadContext, name: str, *, with_defaults: bool = False) -
 
 def show_group(context: ReadContext, name: str, *, with_defaults: bool = False) -> GroupView:
     """Return one group. Raises Refused if there is no such group."""
-    spec = require(find_group_or_copy, context.view, name)
+    spec = require(find_group_or_instance, context.view, name)
     return view_group(context.view, spec.id, with_defaults=with_defaults)
 
 
 def show_resource(context: TypedReadContext, name: str, *, with_defaults: bool = False) -> ResourceView:
     """Return one resource. Raises Refused if there is no such resource."""
-    spec = require(find_resource_or_copy, context.view, name)
+    spec = require(find_instance_resource, context.view, name)
     manifest = context.types.find(spec.type)
     of_type = manifest.properties if manifest is not None else ()
     own = view_settings(

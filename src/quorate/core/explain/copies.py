@@ -3,20 +3,20 @@
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import copy_obstacle, health_of, working_nodes
+from quorate.core.copies import health_of, instance_obstacle, working_nodes
 from quorate.core.decision_time import DecisionTime
-from quorate.core.failover.copies import decide_copies
+from quorate.core.failover.copies import decide_instances
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.filters import demands, rule_against
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words, node_name
 from quorate.model.base import LocalValue
-from quorate.model.resources.copies import copy_id
+from quorate.model.resources.copies import instance_id
 from quorate.model.resources.workload import GroupSpec, Reason, ResourceStatus, should_be_online, wants_online
 from quorate.model.shown_text import counted
 
 
-class NodeCopy(LocalValue):
+class NodeInstance(LocalValue):
     """The state of a cloned group on one node."""
 
     node: int
@@ -28,13 +28,13 @@ class NodeCopy(LocalValue):
     """True if an instance should work there and does not, although neither it nor its node was stopped."""
 
 
-class Copies(LocalValue):
+class CloneSummary(LocalValue):
     """Where the instances of a cloned group work."""
 
     working: tuple[int, ...]
     wanted: int
     """How many instances would run if all nodes were up."""
-    nodes: tuple[NodeCopy, ...]
+    nodes: tuple[NodeInstance, ...]
 
     @property
     def place(self) -> str:
@@ -43,38 +43,38 @@ class Copies(LocalValue):
         return counted(count, "node") if count >= self.wanted else f"{count} of {counted(self.wanted, 'node')}"
 
 
-def describe_copies(view: ClusterView, group: GroupSpec, wall_s: float = 0.0) -> Copies:
+def describe_instances(view: ClusterView, group: GroupSpec, wall_s: float = 0.0) -> CloneSummary:
     """Return the state of the instances of a cloned group."""
     state, intent, working = PlacementState(view, wall_s), view.intent(group.id), working_nodes(view, group.id)
-    waits = decide_copies(state, group, DecisionTime(wall_s)).waits
+    waits = decide_instances(state, group, DecisionTime(wall_s)).waits
     asked = demands(state, group, runs=False, room=False)
-    is_short = len(view.copies.get(group.id, ())) < group.copies
+    is_short = len(view.instances.get(group.id, ())) < group.copies
     nodes, possible = [], 0
     for node in sorted(view.nodes):
-        copy, rule = copy_id(group.id, node), rule_against(state, group, node, asked)
+        instance, rule = instance_id(group.id, node), rule_against(state, group, node, asked)
         is_meant = rule is None or rule.code not in {"not_possible_owner", "label_missing"}
         possible += is_meant
-        if copy in view.groups and view.owner_is_up(view.assignments[copy].record):
-            is_missing = _is_broken(view, copy) and len(working) < group.copies
-            why = _trouble(view, group, copy, [one for one in waits if one.node == node])
+        if instance in view.groups and view.owner_is_up(view.assignments[instance].record):
+            is_missing = _is_broken(view, instance) and len(working) < group.copies
+            why = _trouble(view, group, instance, [one for one in waits if one.node == node])
             if is_missing and not why:
                 why = f"the instance on {node_name(view, node)} has failed"
-            nodes.append(NodeCopy(node, copy, why, is_missing))
+            nodes.append(NodeInstance(node, instance, why, is_missing))
         elif not wants_online(intent) or node in intent.stopped_on:
-            nodes.append(NodeCopy(node, "", f"it is stopped on {node_name(view, node)}", is_missing=False))
+            nodes.append(NodeInstance(node, "", f"it is stopped on {node_name(view, node)}", is_missing=False))
         elif (found := placement_violation(state, group, node, runs=True)) is not None:
             is_missing = is_short and is_meant and node not in state.barred and found.code != "copy_starts"
-            nodes.append(NodeCopy(node, "", in_words(view, found), is_missing))
+            nodes.append(NodeInstance(node, "", in_words(view, found), is_missing))
         else:
             general = next((in_words(view, one) for one in waits if not one.node), "an instance is about to start")
             why = general if is_short else f"{counted(group.copies, 'other node')} have the instances"
-            nodes.append(NodeCopy(node, "", why, is_missing=False))
-    return Copies(tuple(working), min(group.copies, possible), tuple(nodes))
+            nodes.append(NodeInstance(node, "", why, is_missing=False))
+    return CloneSummary(tuple(working), min(group.copies, possible), tuple(nodes))
 
 
-def _is_broken(view: ClusterView, copy: str) -> bool:
+def _is_broken(view: ClusterView, instance: str) -> bool:
     """Return True if an instance does not work, and is not just starting or stopping."""
-    health, status = health_of(view, copy), view.group_status(view.assignments[copy].record)
+    health, status = health_of(view, instance), view.group_status(view.assignments[instance].record)
     reports = status.resources.values() if status is not None and health != "works" else ()
     return health == "failed" or any(one.awaits_node_check or (one.awaits_check and one.failures) for one in reports)
 
@@ -93,11 +93,11 @@ def _error_of(report: ResourceStatus) -> str:
     return report.detail or report.last_failure
 
 
-def _trouble(view: ClusterView, group: GroupSpec, copy: str, waits: list[Reason]) -> str:
-    now = view.assignments[copy].record
-    status, members = view.group_status(now), view.resources_of[copy]
+def _trouble(view: ClusterView, group: GroupSpec, instance: str, waits: list[Reason]) -> str:
+    now = view.assignments[instance].record
+    status, members = view.group_status(now), view.resources_of[instance]
     if stopped := [
-        spec.name for spec in members.values() if spec.critical and not should_be_online(spec, view.intent(copy))
+        spec.name for spec in members.values() if spec.critical and not should_be_online(spec, view.intent(instance))
     ]:
         return f"resource {stopped[0]} is stopped on request"
     for resource, report in status.resources.items() if status is not None else ():
@@ -105,6 +105,6 @@ def _trouble(view: ClusterView, group: GroupSpec, copy: str, waits: list[Reason]
             return withdrawal_words(view, members[resource].name, report.withdrawn)
         if resource in members and (detail := _error_of(report)):
             return f"resource {members[resource].name} on {node_name(view, now.owner)}: {detail.removesuffix('.')}"
-    lacking = copy_obstacle(view, group, now.owner)
+    lacking = instance_obstacle(view, group, now.owner)
     reasons = now.reasons if now.phase == "hold" else waits or ([lacking] if lacking is not None else [])
     return "; ".join(in_words(view, reason) for reason in reasons)

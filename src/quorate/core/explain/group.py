@@ -12,11 +12,11 @@ from collections.abc import Mapping
 
 from quorate.core.checks import check_obstacle
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_copy
+from quorate.core.copies import is_clone_instance
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.arrival import Arrival, arrival_of
 from quorate.core.explain.commits import waiting_commits
-from quorate.core.explain.copies import describe_copies, withdrawal_words
+from quorate.core.explain.copies import describe_instances, withdrawal_words
 from quorate.core.explain.health_check import check_words, step_to_correct_check
 from quorate.core.explain.pending_decision import next_decisions_of
 from quorate.core.explain.remedies import (
@@ -57,7 +57,7 @@ from quorate.model.resources.workload import (
 )
 from quorate.model.shown_text import counted, time_span, times
 
-COPIES_EXPLAINED = 3
+MAX_INSTANCES_EXPLAINED = 3
 """The maximum number of broken instances for which the explanation of a cloned group gives remedies."""
 
 
@@ -114,8 +114,8 @@ class Explanation(LocalValue):
 def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime) -> Explanation:
     """Explain the state of the group with the id `group_id` at `decision_time`. The group must exist."""
     group = view.groups[group_id].record
-    if group.has_copies:
-        return _explain_copies(view, group, decision_time)
+    if group.is_cloned:
+        return _explain_cloned_group(view, group, decision_time)
     known = view.assignments.get(group_id)
     assignment = known.record if known else None
     placement_state = PlacementState(view, decision_time.wall_s)
@@ -128,7 +128,7 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
     owner = assignment.owner if assignment else 0
     maintenance_end = end_of_maintenance(view, group, owner, decision_time.wall_s) if obstacles else ""
     arrival = arrival_of(view, assignment, decision_time.when) if assignment else Arrival("", "", ())
-    nodes = () if is_copy(group.id) else _nodes(placement_state, group, assignment)
+    nodes = () if is_clone_instance(group.id) else _nodes(placement_state, group, assignment)
     best = [one for one in nodes if one.reason is not None and one.reason.code == "by_number"]
     if assignment is not None and not obstacles and next_decisions.waits:
         help_words = _steps_to_leave(placement_state, group, assignment)
@@ -169,9 +169,9 @@ def _embedded_failures(view: ClusterView, group: str, owner: int) -> tuple[str, 
     )
 
 
-def _explain_copies(view: ClusterView, group: GroupSpec, decision_time: DecisionTime) -> Explanation:
+def _explain_cloned_group(view: ClusterView, group: GroupSpec, decision_time: DecisionTime) -> Explanation:
     """Explain a cloned group by what is wrong with the instances that should work."""
-    found, state = describe_copies(view, group, decision_time.wall_s), PlacementState(view, decision_time.wall_s)
+    found, state = describe_instances(view, group, decision_time.wall_s), PlacementState(view, decision_time.wall_s)
     lacking = [one for one in found.nodes if one.is_missing or not found.working]
     causes, steps = (
         [one.why or f"the instance on {node_name(view, one.node)} is starting" for one in lacking],
@@ -180,7 +180,7 @@ def _explain_copies(view: ClusterView, group: GroupSpec, decision_time: Decision
     if not view.resources_of.get(group.id) or not wants_online(view.intent(group.id)):
         causes, steps = _obstacles(state, group, None, {}, {})
         lacking = []
-    for one in lacking[:COPIES_EXPLAINED]:
+    for one in lacking[:MAX_INSTANCES_EXPLAINED]:
         if one.copy:
             steps += explain_group(view, one.copy, decision_time).what_would_help
         else:
@@ -404,7 +404,7 @@ def _explain_hold(
     placement_state: PlacementState, group: GroupSpec, assignment: Assignment, sentences: list[str], remedies: list[str]
 ) -> tuple[list[str], list[str]]:
     """Explain why a group is on hold, and what would end the hold."""
-    if is_copy(group.id):
+    if is_clone_instance(group.id):
         ends = [in_words(placement_state.view, one) for one in assignment.reasons]
         return [*sentences, *ends], [*remedies, f"quorate group start {shlex.quote(group.name)}"]
     if settings := [in_words(placement_state.view, one) for one in assignment.reasons if one.code in BY_SETTING]:
@@ -524,7 +524,7 @@ def _explain_failover_limit(
 ) -> list[str]:
     """If the owner has given up the group, explain why the group stays there anyway."""
     view = placement_state.view
-    if reason_to_leave(status, view.intent(group.id)) is None or is_copy(group.id):
+    if reason_to_leave(status, view.intent(group.id)) is None or is_clone_instance(group.id):
         return []
     sentences: list[str] = []
     limit = failover_limit(view, group)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_copy
+from quorate.core.copies import is_clone_instance
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.arrival import arrival_of, departure_words
 from quorate.core.explain.pending_decision import next_decisions_of
@@ -21,7 +21,7 @@ from quorate.core.placement.choose import place
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words, node_name, proof_sentence
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.copies import copy_id
+from quorate.model.resources.copies import instance_id
 from quorate.model.resources.workload import Assignment, GroupSpec
 from quorate.model.shown_text import listed, times
 
@@ -68,7 +68,7 @@ def explain_node(view: ClusterView, node: int, decision_time: DecisionTime) -> N
     for spec in sorted((known.record for known in view.groups.values()), key=lambda group: group.name.casefold()):
         known = view.assignments.get(spec.id)
         if known is None or known.record.owner != node:
-            is_told = is_copy(spec.id) or copy_id(spec.id, node) in view.groups
+            is_told = is_clone_instance(spec.id) or instance_id(spec.id, node) in view.groups
             if node not in placement_state.barred and not is_told:  # the state of a barred node is the only reason
                 elsewhere.append(_rank_as_owner(placement_state, spec, node))
             continue
@@ -76,7 +76,7 @@ def explain_node(view: ClusterView, node: int, decision_time: DecisionTime) -> N
         hosts.append(replace(hosted, next=()) if must_be_emptied else hosted)
         if must_be_emptied:
             leaving.append(f"{spec.name} {_leaving_delay(placement_state, spec, known.record, decision_time)}")
-            steps += [] if is_copy(spec.id) else steps_to_move_away(placement_state, spec, node)
+            steps += [] if is_clone_instance(spec.id) else steps_to_move_away(placement_state, spec, node)
     why, remedies = _state(view, node, decision_time)
     sentence, *why = why
     return NodeExplanation(

@@ -7,7 +7,7 @@ differ from what the coordinator does. Without a coordinator, it says what a coo
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_copy
+from quorate.core.copies import is_clone_instance
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.arrival import arrival_of
 from quorate.core.failover.decide import decide
@@ -16,7 +16,7 @@ from quorate.core.group_run.start_order import StartOrder
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import in_words, node_name
 from quorate.model.base import LocalValue
-from quorate.model.resources.copies import copy_node, stored_id
+from quorate.model.resources.copies import instance_node, stored_id
 from quorate.model.resources.workload import GroupSpec, wants_online
 from quorate.model.shown_text import time_span
 
@@ -33,7 +33,7 @@ class NextDecisions(LocalValue):
 def next_decisions_of(placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime) -> NextDecisions:
     """Return what will happen to `group` next, as seen at `decision_time`."""
     result = decide(placement_state, placement_state.view.groups[stored_id(group.id)].record, decision_time)
-    if node := copy_node(group.id):
+    if node := instance_node(group.id):
         own = tuple(one for one in result.decisions if one.assignment.group == group.id)
         result = DecisionResult(own, tuple(why for why in result.waits if why.node == node))
     # The explanation of a group names the failover limit among the reasons why the group does not run.
@@ -63,7 +63,7 @@ def start_wait(view: ClusterView, group: GroupSpec, wall_s: float) -> str:
 def decision_words(view: ClusterView, group: GroupSpec, decision: Decision, decision_time: DecisionTime) -> str:
     """Describe a decision that the coordinator has not written to the store yet."""
     made = decision.assignment
-    if is_copy(made.group) or decision.removes:
+    if is_clone_instance(made.group) or decision.removes:
         what = "start" if made.phase == "run" and not decision.removes else "end"
         return f"the instance on {node_name(view, made.owner)} will {what}"
     name = "the group" if made.group == group.id else f"group {view.groups[made.group].record.name}"

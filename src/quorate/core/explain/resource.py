@@ -6,7 +6,7 @@ import math
 import shlex
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_copy
+from quorate.core.copies import is_clone_instance
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.copies import withdrawal_words
 from quorate.core.explain.health_check import check_warnings, check_words, step_to_correct_check
@@ -223,7 +223,7 @@ def _if_it_fails(
         sentences.append(f"it is restarted on its node, at most {times(resource.restart_threshold)}{period}{rest}")
     if not resource.critical:
         sentences.append("it is not critical, so the group keeps running without it")
-    elif is_copy(resource.id):
+    elif is_clone_instance(resource.id):
         sentences.append("after that, this instance has failed, and groups that need it move to another node")
     elif resource.restart_action == 2 and resource.id not in proven_anywhere(view, resource.group):
         sentences.append("it is on probation: it has never worked, so it moves no group that serves without it")

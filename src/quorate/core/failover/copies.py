@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from quorate.core.checks import gains, is_confirmed
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import copy_obstacle, groups_that_need, health_of, working_nodes
+from quorate.core.copies import groups_that_need, health_of, instance_obstacle, working_nodes
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import (
     Decision,
@@ -30,21 +30,21 @@ from quorate.core.placement.choose import Candidate, choose, place
 from quorate.core.placement.filters import BY_OTHERS, demands, rule_against
 from quorate.core.placement.state import EMPTYING_REASONS, PlacementState
 from quorate.model.base import replace
-from quorate.model.resources.copies import copy_id, stored_id
+from quorate.model.resources.copies import instance_id, stored_id
 from quorate.model.resources.workload import STOPPED_STATES, Assignment, GroupSpec, Reason, wants_online
 
 
-def decide_copies(placement_state: PlacementState, group: GroupSpec, time: DecisionTime) -> DecisionResult:
+def decide_instances(placement_state: PlacementState, group: GroupSpec, time: DecisionTime) -> DecisionResult:
     """Return the decisions about all instances of a stored group.
 
     If the group has just become a cloned group, or stopped being one, everything that runs in the old mode stops first.
     """
     view = placement_state.view
     assignments = [view.assignments[own].record for own in view.running_as(group.id)]
-    if not group.has_copies or group.id in view.assignments:
+    if not group.is_cloned or group.id in view.assignments:
         why = Reason(code="copies_changed")
         return DecisionResult(tuple(filter(None, (_end(view, now, why, time) for now in assignments))), (why,))
-    return _Copies(placement_state, group, assignments, time).result()
+    return _ClonePlanner(placement_state, group, assignments, time).result()
 
 
 def may_be_active(view: ClusterView, now: Assignment) -> bool:
@@ -68,7 +68,7 @@ def _end(
     return Decision(replace(made, phase="hold"), move, (now.owner,))
 
 
-class _Copies:
+class _ClonePlanner:
     """Decides about the instances of one cloned group, for one state of the cluster."""
 
     def __init__(
@@ -141,8 +141,8 @@ class _Copies:
         count = 1 if group.anti_affinity_class_names or group.spread_class_names else self._free
         is_choice = len(spare) > self._free
         for best in spare[:count]:
-            copy = replace(group, id=copy_id(group.id, best.node))
-            made = first_assignment(view, copy, best.node, (best.reason,) if is_choice else (), self._time)
+            instance = replace(group, id=instance_id(group.id, best.node))
+            made = first_assignment(view, instance, best.node, (best.reason,) if is_choice else (), self._time)
             made = replace(made, cause="copy_begun", clear_failures=self._intent.clear_failures)
             self._made[best.node] = Decision(made, None, (best.node,))
 
@@ -189,11 +189,11 @@ class _Copies:
             unfit = rule_against(self._state, group, node, demands(self._state, group, runs=False, room=False))
             if unfit is not None:
                 return unfit
-        lacking = copy_obstacle(view, group, node)
+        lacking = instance_obstacle(view, group, node)
         if lacking is None or lacking.code == "copy_starts":
             return None
         # If no other instance has its dependencies, this one keeps running: a degraded service is better than none.
-        is_served = any(copy_obstacle(view, group, other) is None for other in working_nodes(view, group.id))
+        is_served = any(instance_obstacle(view, group, other) is None for other in working_nodes(view, group.id))
         return lacking if is_served else None
 
     def _give_up_places(self, running: list[Assignment], spare: list[Candidate]) -> None:
@@ -249,7 +249,7 @@ _FINAL = frozenset({"node_stopping", "node_evicted_soon"})
 """Reasons for which even the last working instance stops, because its node is going away."""
 
 
-def follow_copies(
+def follow_instances(
     placement_state: PlacementState, group: GroupSpec, now: Assignment, time: DecisionTime
 ) -> DecisionResult | None:
     """Move a group if a clone instance that it needs has failed or is stopping on its node.
@@ -258,13 +258,13 @@ def follow_copies(
     node is better, the group stays.
     """
     view = placement_state.view
-    why = copy_obstacle(view, group, now.owner) if wants_online(view.intent(group.id)) else None
+    why = instance_obstacle(view, group, now.owner) if wants_online(view.intent(group.id)) else None
     if why is None or why.code == "copy_starts":
         return None
     if group.locked_from_moving:
         return DecisionResult(waits=(why, Reason(code="locked_from_moving")))
     best, against = choose(placement_state, group, "move", owner=now.owner, without=frozenset({now.owner}))
-    if best is None or copy_obstacle(view, group, best.node) is not None:
+    if best is None or instance_obstacle(view, group, best.node) is not None:
         others = (one for one in against if one.node != now.owner)
         return DecisionResult(waits=(why, Reason(code="nowhere_to_go"), *others))
     made = stop_assignment(now, best.node, "followed", (why, best.reason), time)

@@ -17,12 +17,12 @@ from functools import partial
 
 from quorate.core.checks import check_obstacle
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_copy
+from quorate.core.copies import is_clone_instance
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover import failback as returning
 from quorate.core.failover.adopted_data import go_to_adopted_data
 from quorate.core.failover.companions import with_companions
-from quorate.core.failover.copies import decide_copies, follow_copies
+from quorate.core.failover.copies import decide_instances, follow_instances
 from quorate.core.failover.decision import (
     NO_CHANGE,
     DecisionResult,
@@ -56,10 +56,10 @@ from quorate.model.resources.workload import Assignment, GroupSpec, GroupStatus,
 
 def decide(placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime) -> DecisionResult:
     """Return the next assignment of a group, or the reasons why the group must wait."""
-    if is_copy(group.id):
+    if is_clone_instance(group.id):
         return NO_CHANGE  # the decision about the stored group covers all its instances
-    if group.has_copies or placement_state.view.copies.get(group.id):
-        return decide_copies(placement_state, group, decision_time)
+    if group.is_cloned or placement_state.view.instances.get(group.id):
+        return decide_instances(placement_state, group, decision_time)
     known = placement_state.view.assignments.get(group.id)
     if known is None:
         return _place_new_group(placement_state, group, decision_time)
@@ -104,7 +104,7 @@ def _decide_placed_group(
         fail_over = partial(_fail_over, placement_state, now, why, decision_time)
         return with_companions(placement_state, group, now, decision_time, fail_over, is_down=True) or NO_CHANGE
     may_follow = group.needs_copy_of and _locked(view, group, status) is None
-    if may_follow and (found := follow_copies(placement_state, group, now, decision_time)) is not None:
+    if may_follow and (found := follow_instances(placement_state, group, now, decision_time)) is not None:
         return found
     if status is None or not is_as_desired(view.resources_of.get(group.id, {}).values(), view.intent(group.id), status):
         return NO_CHANGE

@@ -15,7 +15,7 @@ from typing import Final, Literal
 
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_copy, working_nodes
+from quorate.core.copies import is_clone_instance, working_nodes
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.batch import decide_batch, intent_after
 from quorate.core.failover.decide import decide
@@ -139,8 +139,8 @@ def _is_incomplete(view: ClusterView, group: str) -> bool:
     """Return True if a resource of the group should be online but is not."""
     intent, known = view.intent(group), view.assignments.get(group)
     wanted = [spec for spec in view.resources_of.get(group, {}).values() if should_be_online(spec, intent)]
-    if is_copy(group) or view.groups[group].record.has_copies:  # one working instance is enough
-        return bool(wanted) and not is_copy(group) and not working_nodes(view, group)
+    if is_clone_instance(group) or view.groups[group].record.is_cloned:  # one working instance is enough
+        return bool(wanted) and not is_clone_instance(group) and not working_nodes(view, group)
     status = view.group_status(known.record) if known is not None and view.owner_is_up(known.record) else None
     return bool(wanted) and (status is None or not is_as_desired(wanted, intent, status))
 

@@ -6,7 +6,7 @@ The statuses of all nodes show with which specs a resource has been online.
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
-from quorate.model.resources.copies import copy_id, copy_node, stored_id
+from quorate.model.resources.copies import instance_id, instance_node, stored_id
 from quorate.model.resources.probation import digest_of, is_proven
 from quorate.model.resources.workload import ResourceSpec
 
@@ -17,12 +17,12 @@ def proven_anywhere(view: ClusterView, group: str) -> dict[str, frozenset[str]]:
     The result also has the health checks that have passed. It comes from the statuses of all nodes in all incarnations.
     """
     found: dict[str, frozenset[str]] = {}
-    node = copy_node(group)
-    copies = view.running_as(stored_id(group)) if node else [group]  # proven in one instance means in all
-    for _, report in (one for copy in copies for one in view.reports_about(copy)):
+    node = instance_node(group)
+    instances = view.running_as(stored_id(group)) if node else [group]  # proven in one instance means in all
+    for _, report in (one for instance in instances for one in view.reports_about(instance)):
         for own, status in report.resources.items():
             if status.proven_digests:
-                resource = copy_id(stored_id(own), node) if node else own
+                resource = instance_id(stored_id(own), node) if node else own
                 found[resource] = found.get(resource, frozenset()).union(status.proven_digests, status.proven_checks)
     return found
 

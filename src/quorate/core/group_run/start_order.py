@@ -17,7 +17,7 @@ from collections import Counter
 from functools import cached_property
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import copy_obstacle
+from quorate.core.copies import instance_obstacle
 from quorate.core.decision_time import DecisionTime, FutureTimes
 from quorate.core.unit_control import uncontrolled_unit, units_of
 from quorate.core.unmanaged import unmanaged_obstacle
@@ -72,7 +72,7 @@ class StartOrder:
         units = units_of(members)
         if units and (uncontrolled := uncontrolled_unit(self.view, now, units)) is not None:
             return StartWait(uncontrolled)
-        if not intent.ignore_start_order and (lacking := copy_obstacle(self.view, group, now.owner)) is not None:
+        if not intent.ignore_start_order and (lacking := instance_obstacle(self.view, group, now.owner)) is not None:
             return StartWait(lacking)
         if intent.ignore_start_order or group.is_core:
             return None
@@ -138,9 +138,9 @@ class StartOrder:
 
         Return None if the group is not online. A cloned group is online as soon as one instance is.
         """
-        if copies := self.view.copies.get(group):
+        if instances := self.view.instances.get(group):
             return min(
-                (at_s for own in copies.values() if (at_s := self._online_since_s(own)) is not None), default=None
+                (at_s for own in instances.values() if (at_s := self._online_since_s(own)) is not None), default=None
             )
         known = self.view.assignments.get(group)
         status = self.view.group_status(known.record) if known is not None else None
@@ -176,8 +176,8 @@ class StartOrder:
 
     def _begun_s(self, group: str, never_s: float, *, online: bool) -> float:
         """Return when the group was given to its owner. If `online` is True: when the group came online there."""
-        if copies := self.view.copies.get(group):
-            return min(self._begun_s(copy, never_s, online=online) for copy in copies.values())
+        if instances := self.view.instances.get(group):
+            return min(self._begun_s(instance, never_s, online=online) for instance in instances.values())
         known, intent = self.view.assignments.get(group), self.view.intent(group)
         if known is None or known.record.phase != "run" or not wants_online(intent):
             return never_s
@@ -218,7 +218,7 @@ class StartOrder:
         assigned_s = self._as_past(now.at_s)
         if self.wall_s >= assigned_s + self._cluster.priority_stagger_s or self.online(group.id):
             return False
-        if not self.view.owner_is_up(now) or copy_obstacle(self.view, group, now.owner) is not None:
+        if not self.view.owner_is_up(now) or instance_obstacle(self.view, group, now.owner) is not None:
             return False
         status = self.view.group_status(now)
         if status is not None and any(f.state in FAILED_STATES for f in status.resources.values()):

@@ -11,10 +11,10 @@ from typing import Final
 
 from quorate.core.checks import gains, is_confirmed
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_copy, working_nodes
+from quorate.core.copies import is_clone_instance, working_nodes
 from quorate.core.group_run.resource_run import ResourceRun
 from quorate.model.base import LocalValue
-from quorate.model.resources.copies import copy_id, stored_id
+from quorate.model.resources.copies import instance_id, stored_id
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec, should_be_online
 
 ENTRY_TYPES: Final = frozenset({"ip_address", "probe_port"})
@@ -62,7 +62,7 @@ def _works(run: ResourceRun) -> bool:
 
 def entries_of(view: ClusterView, group: str) -> frozenset[str]:
     """Return the resources with which a clone instance attracts traffic. Other groups have none."""
-    members = view.resources_of.get(group, {}) if is_copy(group) else {}
+    members = view.resources_of.get(group, {}) if is_clone_instance(group) else {}
     return frozenset(own for own, spec in members.items() if spec.type in ENTRY_TYPES)
 
 
@@ -88,7 +88,7 @@ def withdrawal_of(view: ClusterView, now: Assignment) -> Withdrawal | None:
 
 def _attracts(view: ClusterView, group: str, node: int) -> bool:
     """Return True if all ingress resources of the instance on that node are online. They need not be critical."""
-    copy = copy_id(stored_id(group), node)
-    statuses, members = view.facts[node, copy].record.resources, view.resources_of[copy]
-    wanted = (own for own in entries_of(view, copy) if should_be_online(members[own], view.intent(copy)))
+    instance = instance_id(stored_id(group), node)
+    statuses, members = view.facts[node, instance].record.resources, view.resources_of[instance]
+    wanted = (own for own in entries_of(view, instance) if should_be_online(members[own], view.intent(instance)))
     return all(own in statuses and statuses[own].state == "online" for own in wanted)

@@ -168,8 +168,8 @@ def interruption_cause(view: ClusterView, group: str, wall_s: float) -> Interrup
 
     A cloned group works as long as one instance does.
     """
-    if copies := view.copies.get(group):
-        causes = [interruption_cause(view, copy, wall_s) for copy in copies.values()]
+    if instances := view.instances.get(group):
+        causes = [interruption_cause(view, instance, wall_s) for instance in instances.values()]
         is_wanted = wants_online(view.intent(group))
         return None if None in causes else "other" if is_wanted and causes[0] == "on_request" else causes[0]
     intent, known = view.intent(group), view.assignments.get(group)

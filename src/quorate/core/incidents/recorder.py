@@ -15,7 +15,7 @@ from collections.abc import Iterable
 
 from quorate.core.authority.patience import LONGEST_PAUSE_S
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_copy
+from quorate.core.copies import is_clone_instance
 from quorate.core.failover.limit import counted_failovers, failover_limit
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.group_run.restart_policy import RECOVERED_S
@@ -206,7 +206,7 @@ class IncidentRecorder:
         for group, now in self._owned.items():
             if now.owner != member.node or now.incarnation != member.incarnation or group not in view.groups:
                 continue
-            if not wants_online(view.intent(group)) or now.phase == "hold" or is_copy(group):
+            if not wants_online(view.intent(group)) or now.phase == "hold" or is_clone_instance(group):
                 continue
             for other in self._open.values():
                 other.hand_over_group(group, now_s, f"the new owner failed, too (incident {made.id})")

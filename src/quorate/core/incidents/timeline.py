@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_copy
+from quorate.core.copies import is_clone_instance
 from quorate.core.reasons import in_past, in_words
 from quorate.model.base import MutableState
 from quorate.model.incident import IncidentGroup, IncidentOutcome, PhaseDurations
@@ -57,7 +57,7 @@ class AffectedGroup(MutableState):
         """
         known = view.assignments.get(self.group)
         if known is None or self.group not in view.groups:
-            has_ended = is_copy(self.group)
+            has_ended = is_clone_instance(self.group)
             self.end("offline", now_s, "the instance has stopped" if has_ended else "the group was deleted")
             return [] if has_ended else ["deleted"]
         event_codes: list[str] = []

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_copy
+from quorate.core.copies import is_clone_instance
 from quorate.core.fencing.required_proof import groups_that_need_proof
 from quorate.core.membership.deletion_of_node import deletion_of_node, evicted_node, removal_of_traces
 from quorate.core.placement.choose import place
@@ -74,7 +74,7 @@ def stuck_groups(view: ClusterView, node: int) -> tuple[str, ...]:
     """Return the ids of the node's groups that no other node can take now."""
     owned = [group for group, known in view.assignments.items() if known.record.owner == node and group in view.groups]
     without = frozenset({node})
-    moving = (group for group in owned if not is_copy(group))  # a clone instance just stops
+    moving = (group for group in owned if not is_clone_instance(group))  # a clone instance just stops
     return tuple(g for g in moving if place(view, view.groups[g].record, "move", without=without).best is None)
 
 

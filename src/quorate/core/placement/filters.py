@@ -18,7 +18,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.checks import missing_label
-from quorate.core.copies import copy_obstacle, serving_nodes
+from quorate.core.copies import instance_obstacle, serving_nodes
 from quorate.core.missing_types import awaited_type, missing_type, types_to_check
 from quorate.core.occupancy import APART, STRICT, TOGETHER
 from quorate.core.placement.readers import reader_obstacle, reads_replicas
@@ -26,12 +26,12 @@ from quorate.core.placement.replicas import replica_obstacle
 from quorate.core.placement.state import EMPTYING_REASONS, PlacementState
 from quorate.core.unit_control import missing_unit, units_of
 from quorate.model.base import LocalValue
-from quorate.model.resources.copies import copy_node
+from quorate.model.resources.copies import instance_node
 from quorate.model.resources.workload import GroupSpec, Reason, ResourceSpec, wants_online
 
-BY_COPIES: Final = frozenset({"copy_absent", "copy_failed", "copy_starts", "copy_stopped"})
+INSTANCE_CODES: Final = frozenset({"copy_absent", "copy_failed", "copy_starts", "copy_stopped"})
 """Reasons against a node on which a clone instance that the group needs does not work."""
-BY_OTHERS: Final = BY_COPIES | {"lacks_capacity", "anti_affinity", "companions_elsewhere"}
+BY_OTHERS: Final = INSTANCE_CODES | {"lacks_capacity", "anti_affinity", "companions_elsewhere"}
 """Reasons against a node that clear when other groups move, without any change of the group or the node."""
 BY_RULE: Final = BY_OTHERS | {
     "not_possible_owner",
@@ -201,7 +201,7 @@ def demands(placement_state: PlacementState, group: GroupSpec, *, runs: bool | N
     """
     runs = wants_online(placement_state.view.intent(group.id)) if runs is None else runs
     members = placement_state.view.resources_of.get(group.id, {})
-    own = copy_node(group.id)
+    own = instance_node(group.id)
     return Demands(
         frozenset({own}) & (allowed_nodes(members) or {own}) if own else allowed_nodes(members),
         group.needs_labels,
@@ -234,7 +234,7 @@ def rule_against(placement_state: PlacementState, group: GroupSpec, node: int, a
     if asked.reads and (found := reader_obstacle(placement_state.view, group, node)) is not None:
         return found
     if asked.serving is not None and node not in asked.serving:
-        return copy_obstacle(placement_state.view, group, node)
+        return instance_obstacle(placement_state.view, group, node)
     if asked.apart and (found := apart_conflict(placement_state, group, node)) is not None:
         return found
     if asked.keeps_out and (found := strict_conflict(placement_state, group, node)) is not None:

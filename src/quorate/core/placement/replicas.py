@@ -96,7 +96,7 @@ def replicas_at_work(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
         node
         for node, status in view.replicas.get(spec.id, {}).items()
         if node in view.authority.up() and has_replica(view, spec, node) and not is_stalled(view, spec, node)
-        if node not in known.record.incomplete and not status.record.needs_copy(known.record.data)
+        if node not in known.record.incomplete and not status.record.needs_rebuild(known.record.data)
         if node not in valid or valid[node] == status.record.request
     )
 

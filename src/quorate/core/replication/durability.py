@@ -89,7 +89,7 @@ def next_step(
     followers: Mapping[int, Position],
     ordered: Ordered | None,
     policy: Policy,
-    needing_copy: Collection[int],
+    needing_resync: Collection[int],
 ) -> WriteRecord | UseSetting | None:
     """Return what the primary must do next; None if nothing, or if it must report first.
 
@@ -97,11 +97,11 @@ def next_step(
     the primary has not confirmed. As long as there is one, no record is removed.
 
     If fewer replicas follow than the policy requires, commits block. The absent members stay in the setting, so that
-    they can still take over. Only those in `needing_copy` leave the records, because they cannot be resynced before
+    they can still take over. Only those in `needing_resync` leave the records, because they cannot be resynced before
     that.
     """
     is_short = len(policy.eligible(followers)) < policy.required
-    awaited = {node for node in record.durability[-1].setting.members if node not in needing_copy} if is_short else ()
+    awaited = {node for node in record.durability[-1].setting.members if node not in needing_resync} if is_short else ()
     wanted = policy.setting({*followers, *awaited})
     wanted = replace(wanted, copies=policy.required) if is_short else wanted
     latest = DurabilityRecord(primary=primary, setting=wanted)
@@ -115,6 +115,6 @@ def next_step(
     caught_up = sum(followers[node] >= in_force.since for node in wanted.members if node in followers)
     if len(record.durability) > 1 and caught_up >= wanted.copies:
         return WriteRecord(record=replace(record, durability=(latest,)))
-    if is_short and any(record.relies_on(node) for node in needing_copy if node not in {primary, *wanted.members}):
+    if is_short and any(record.relies_on(node) for node in needing_resync if node not in {primary, *wanted.members}):
         return WriteRecord(record=replace(record, durability=(DurabilityRecord(primary=primary), latest)))
     return None

@@ -12,7 +12,7 @@ from typing import Final
 from quorate.model.common_properties.defining import DESCRIPTION, ID, NAME, STATE, PropertyClass, property_of, shown
 from quorate.model.resources.properties import PropertyForm
 from quorate.model.resources.resource_type import NEVER_MS
-from quorate.model.resources.workload import ALL_COPIES, GroupSetSpec, GroupSpec
+from quorate.model.resources.workload import ALL_INSTANCES, GroupSetSpec, GroupSpec
 
 settable: Final = partial(property_of, GroupSpec)
 settable_of_set: Final = partial(property_of, GroupSetSpec)
@@ -54,7 +54,7 @@ GROUP_PROPERTIES: Final = (
         "checks that the owner should pass: the group leaves a node on which one fails, if another node passes all",
         form=PropertyForm.WORD),
     settable("needs_labels", "", "the group runs only on nodes with all these labels", form=PropertyForm.WORD),
-    settable("copies", "", "on how many nodes the group runs at once", 1, ALL_COPIES, named={ALL_COPIES: "all"}),
+    settable("copies", "", "on how many nodes the group runs at once", 1, ALL_INSTANCES, named={ALL_INSTANCES: "all"}),
     settable("needs_copy_of", "",
         "names of cloned groups: this group runs on a node where their instances work", form=PropertyForm.WORD),
     settable("sticky", "", "the group prefers its last node, unless a stronger rule prefers another node"),

@@ -7,7 +7,7 @@ from typing import Final
 
 TYPE_PREFIX: Final = "ocf:"
 
-_ONE_COPY: Final = "only works with an instance on each node, and Quorate would run one instance"
+_NEEDS_CLONE: Final = "only works with an instance on each node, and Quorate would run one instance"
 _REPLICATES: Final = "only works with instances on several nodes; with one instance, nothing would be replicated"
 _ATTRIBUTES: Final = "only sets attributes of nodes for the rules of Pacemaker; use a health check"
 _REFUSED: Final = {
@@ -15,7 +15,7 @@ _REFUSED: Final = {
     **dict.fromkeys(("ovndb-servers", "SAPHana", "SAPHanaController"), _REPLICATES),
     "drbd": f"{_REPLICATES}; use the type replicated_disk",
     "pgsqlms": f"{_REPLICATES}; use the type postgresql",
-    **dict.fromkeys(("controld", "o2cb", "clvm", "lvmlockd", "CTDB", "SAPHanaTopology"), _ONE_COPY),
+    **dict.fromkeys(("controld", "o2cb", "clvm", "lvmlockd", "CTDB", "SAPHanaTopology"), _NEEDS_CLONE),
     **dict.fromkeys(("ping", "pingd", "ethmonitor", "ovsmonitor", "storage-mon", "SysInfo"), _ATTRIBUTES),
     **dict.fromkeys(("HealthCPU", "HealthIOWait", "HealthSMART"), _ATTRIBUTES),
     **dict.fromkeys(("lxd-info", "machine-info", "openstack-info"), _ATTRIBUTES),

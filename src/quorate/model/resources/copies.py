@@ -17,7 +17,7 @@ AT: Final = "@"
 T = TypeVar("T")
 
 
-def copy_id(stored: str, node: int) -> str:
+def instance_id(stored: str, node: int) -> str:
     """Return the ID of a group or resource in the instance on this node."""
     return f"{stored}{AT}{node}"
 
@@ -27,14 +27,14 @@ def stored_id(own: str) -> str:
     return own.partition(AT)[0]
 
 
-def copy_node(own: str) -> int:
+def instance_node(own: str) -> int:
     """Return the node number in an instance's ID, or 0 if the ID is not that of an instance."""
     return int(own.partition(AT)[2] or 0)
 
 
-def group_of_copy(spec: GroupSpec, node: int, node_name: str) -> GroupSpec:
+def instance_group(spec: GroupSpec, node: int, node_name: str) -> GroupSpec:
     """Return the spec of a cloned group's instance on one node."""
-    return replace(spec, id=copy_id(spec.id, node), name=f"{spec.name}{AT}{node_name}", copies=1)
+    return replace(spec, id=instance_id(spec.id, node), name=f"{spec.name}{AT}{node_name}", copies=1)
 
 
 def may_be_copied(spec: ResourceSpec) -> bool:
@@ -42,27 +42,27 @@ def may_be_copied(spec: ResourceSpec) -> bool:
     return spec.can_have_copies and not spec.checkpoints
 
 
-def resource_of_copy(spec: ResourceSpec, node: int) -> ResourceSpec:
+def instance_resource(spec: ResourceSpec, node: int) -> ResourceSpec:
     """Return the spec of a resource in the instance on one node."""
     return replace(
         spec,
-        id=copy_id(spec.id, node),
-        group=copy_id(spec.group, node),
-        depends_on=tuple(tuple(copy_id(one, node) for one in part) for part in spec.depends_on),
-        starts_after=tuple(copy_id(one, node) for one in spec.starts_after),
+        id=instance_id(spec.id, node),
+        group=instance_id(spec.group, node),
+        depends_on=tuple(tuple(instance_id(one, node) for one in part) for part in spec.depends_on),
+        starts_after=tuple(instance_id(one, node) for one in spec.starts_after),
     )
 
 
-def intent_of_copy(intent: GroupIntent, node: int) -> GroupIntent:
+def instance_intent(intent: GroupIntent, node: int) -> GroupIntent:
     """Return the intent of the instance on one node. Resource failures, restarts and maintenance are per instance."""
 
-    def of_copy(table: dict[str, T]) -> dict[str, T]:
-        return {resource: entry for resource, entry in table.items() if copy_node(resource) == node}
+    def of_instance(table: dict[str, T]) -> dict[str, T]:
+        return {resource: entry for resource, entry in table.items() if instance_node(resource) == node}
 
     return replace(
         intent,
-        own_states={copy_id(resource, node): state for resource, state in intent.own_states.items()},
-        resource_maintenance=of_copy(intent.resource_maintenance),
-        fail=of_copy(intent.fail),
+        own_states={instance_id(resource, node): state for resource, state in intent.own_states.items()},
+        resource_maintenance=of_instance(intent.resource_maintenance),
+        fail=of_instance(intent.fail),
         move=None,
     )

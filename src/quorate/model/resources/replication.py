@@ -190,7 +190,7 @@ class ReplicaStatus(Value, frozen=True, kw_only=True):
     followers: tuple[int, ...] = ()
     """The nodes whose replicas follow this primary without a backlog."""
 
-    def needs_copy(self, data: str) -> bool:
+    def needs_rebuild(self, data: str) -> bool:
         """Return True if the replica must be rebuilt before it can follow a primary with these data."""
         return not (self.complete and self.data == data and self.fits)
 

@@ -128,7 +128,7 @@ CORE_ADDRESS: Final = "636f7265-0000-4000-8000-000000000002"
 """The id of the resource with the cluster's own address."""
 
 
-ALL_COPIES: Final = 64
+ALL_INSTANCES: Final = 64
 """Maximum number of instances. This value means one on every node."""
 
 
@@ -184,7 +184,7 @@ class GroupSpec(Value, frozen=True, kw_only=True):
         return self.id == CORE_GROUP
 
     @property
-    def has_copies(self) -> bool:
+    def is_cloned(self) -> bool:
         """Return True for a cloned group. Only its instances run, and the group itself has no owner."""
         return self.copies > 1
 

@@ -40,7 +40,7 @@ class FilePaths:
         """A marker that the store has had content. If it exists, a missing data directory means data loss."""
         self.saved_cluster: Final = self.state / "replica.json"
         """The cluster's nodes and settings as last read. A starting node uses them until the store responds."""
-        self.database_copy: Final = self.state / "copy.tar"
+        self.store_snapshot: Final = self.state / "copy.tar"
         """A snapshot of the store as last read. The administrator can read it while the node is down."""
         self.pki: Final = self.state / "pki"
         """The directory for keys and certificates."""

@@ -63,7 +63,7 @@ class NextProgram:
         self._answer = answer
         self._stand_in = stand_in
 
-    def copy_state(self) -> None:
+    def save_state(self) -> None:
         """Write the current state to the hand-over file, for a dry run of the new release."""
         state = self._state()
         if state is None:

@@ -424,7 +424,7 @@ class Sentinel:
             case channel.RestartProcess(name=name):
                 self._processes.children.kill(name)
             case channel.CopyState():
-                self._next_program.copy_state()
+                self._next_program.save_state()
             case channel.ReplaceProgram():
                 self._next_program.wanted = message
             case channel.CarryOutDrill():

@@ -45,7 +45,7 @@ from quorate.node.tasks.incidents import IncidentTask
 from quorate.node.tasks.installed_version import watch_installed_version
 from quorate.node.tasks.leftovers import LeftoverTask
 from quorate.node.tasks.local_alerts import LocalAlertTask
-from quorate.node.tasks.local_copy import LocalCopyTask
+from quorate.node.tasks.local_copy import StoreSnapshotTask
 from quorate.node.tasks.monitor_heartbeats import MonitorHeartbeatTask
 from quorate.node.tasks.networks import NetworkTask
 from quorate.node.tasks.peer_reachability import PeerReachabilityTask
@@ -110,7 +110,7 @@ class BackgroundTasks:
             started_s=start_time_ticks(os.getppid()) / os.sysconf("SC_CLK_TCK"),
         )
         self.monitors = MonitorHeartbeatTask(context, api.alert_sender, api.secret_keys)
-        self.local_copy = LocalCopyTask(context, self._pack_copy)
+        self.store_snapshot = StoreSnapshotTask(context, self._pack_snapshot)
         self.read_position = ReadPositionTask(context)
         self.upgrade = UpgradeTask(context, api, listeners.listening)
         self.member_age = MemberAge(context, self._is_ahead, self._is_listed)
@@ -129,7 +129,7 @@ class BackgroundTasks:
             self.member_age,
             self.ports,
             peers.use_endpoints,
-            lambda: self.local_copy.older_database,
+            lambda: self.store_snapshot.older_database,
             full_disks=lambda: self.disk_space.full,
         )
         self.peer_reachability = PeerReachabilityTask(context)
@@ -150,7 +150,7 @@ class BackgroundTasks:
 
     async def _is_ahead(self) -> bool:
         """Return True if the store lacks changes that this node has read. Raises StoreError."""
-        return await self.read_position.is_ahead() or await self.local_copy.is_ahead()
+        return await self.read_position.is_ahead() or await self.store_snapshot.is_ahead()
 
     async def _is_listed(self, member: str) -> bool:
         """Return True if etcd has a member with this ID. Raises StoreError."""
@@ -211,7 +211,7 @@ class BackgroundTasks:
             "certificate renewal": self.certificate.run,
             "cluster certificate": self.cluster_certificate.run,
             "keys of absent nodes": self.shared_keys.ask_absent_nodes,
-            "local copy": self.local_copy.run,
+            "local copy": self.store_snapshot.run,
             "read position": self.read_position.run,
             "evictions": self.evictions.run,
             "installed version": lambda: watch_installed_version(context),
@@ -242,7 +242,7 @@ class BackgroundTasks:
 
         return await take_backup(self._api, "cluster", "scheduled")
 
-    async def _pack_copy(self, snapshot: Snapshot) -> BackupArchive:
+    async def _pack_snapshot(self, snapshot: Snapshot) -> BackupArchive:
         """Pack the content of this node's cache into an archive."""
         await _load_backup_code()
         from quorate.control.backup.backup import pack

@@ -15,7 +15,7 @@ from quorate.core.placement.replicas import possible_nodes
 from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.resources.agents import is_agent
-from quorate.model.resources.copies import copy_id, copy_node, stored_id
+from quorate.model.resources.copies import instance_id, instance_node, stored_id
 from quorate.model.resources.dependency import alternatives, providers
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.decisions.loop import DaemonDecisions
@@ -67,8 +67,8 @@ class HostNotices:
 
         `touched` are the changed keys, or None after a full reload of the store.
         """
-        affected = [one for one in self._affected_resources(touched) if not copy_node(one)]
-        for resource in [*affected, *(copy_id(one, self._decisions.node) for one in affected)]:
+        affected = [one for one in self._affected_resources(touched) if not instance_node(one)]
+        for resource in [*affected, *(instance_id(one, self._decisions.node) for one in affected)]:
             known = self._decisions.view.resources.get(resource)
             if known is not None:
                 self._known[resource] = known.record
@@ -105,7 +105,7 @@ class HostNotices:
                 yield from (known.record.id for known in view.resources.values() if known.record.is_replicated)
             elif key.startswith(keys.SPEC_GROUP):
                 yield from view.resources_of.get(key.removeprefix(keys.SPEC_GROUP), {})
-            elif key.startswith(keys.ASSIGNMENT) and copy_node(key) == self._decisions.node:
+            elif key.startswith(keys.ASSIGNMENT) and instance_node(key) == self._decisions.node:
                 yield from view.resources_of.get(stored_id(key.removeprefix(keys.ASSIGNMENT)), {})
 
     def _send_specification(self, spec: ResourceSpec) -> None:

@@ -26,7 +26,7 @@ from quorate.core.replication.adoption import Adopt
 from quorate.core.replication.durability import InForce, UseSetting
 from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, ReplicaState, Seal
 from quorate.model.base import replace
-from quorate.model.resources.copies import copy_id, stored_id
+from quorate.model.resources.copies import instance_id, stored_id
 from quorate.model.resources.replication import ALONE, Setting
 from quorate.model.resources.workload import STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
 from quorate.node.service.decisions.loop import DaemonDecisions
@@ -375,7 +375,7 @@ class HostConnections:
         view = self._decisions.view.resources
         specified = {resource for resource, known in view.items() if host_of(known.record) == host}
         # The instance of a node that was declared down has left the cache, but the daemon may still think that it runs.
-        specified |= {copy_id(stored_id(resource), self._decisions.node) for resource in specified}
+        specified |= {instance_id(stored_id(resource), self._decisions.node) for resource in specified}
         connection = self._connections.get(host)  # there is no connection if the host was just stopped
         if connection is not None:
             had = connection.open_resources | connection.previous_open

@@ -19,7 +19,7 @@ ROLES: Final = {"online": "Started", "stopping": "Started"}
 """The role of a resource in Pacemaker, by its state. All other states: Stopped."""
 
 
-class Copy(LocalValue):
+class ResourceInstance(LocalValue):
     """One instance of a resource, as Pacemaker shows it."""
 
     node: int
@@ -41,14 +41,14 @@ def pacemaker_status(view: ClusterView, group: str, primaries: Collection[str]) 
     ]
     resources = list[str]()
     for spec in sorted(view.resources_of.get(group, {}).values(), key=lambda spec: spec.id):
-        own = _own_copy(view, spec, "Promoted" if spec.is_replicated or spec.id in primaries else "Started")
-        for copy in (own, *_standbys(view, spec)):
-            resources += _described(view, spec, copy)
+        own = _owner_instance(view, spec, "Promoted" if spec.is_replicated or spec.id in primaries else "Started")
+        for instance in (own, *_standbys(view, spec)):
+            resources += _described(view, spec, instance)
     lines = ("<pacemaker-result>", "<nodes>", *nodes, "</nodes>", "<resources>", *resources, "</resources>")
     return "\n".join((*lines, '<status code="0" message="OK"/>', "</pacemaker-result>", "")).encode()
 
 
-def _own_copy(view: ClusterView, spec: ResourceSpec, active_role: str) -> Copy:
+def _owner_instance(view: ClusterView, spec: ResourceSpec, active_role: str) -> ResourceInstance:
     """Return the instance on the group's owner."""
     assignment = view.assignments.get(spec.group)
     owner = assignment.record.owner if assignment is not None else 0
@@ -56,14 +56,14 @@ def _own_copy(view: ClusterView, spec: ResourceSpec, active_role: str) -> Copy:
     if spec.is_replicated and (
         assignment is None or status is None or status.record.number != assignment.record.number
     ):
-        return Copy(0, "Stopped")  # a previous primary may have written the status
+        return ResourceInstance(0, "Stopped")  # a previous primary may have written the status
     known = status.record.resources.get(spec.id) if status is not None else None
     state = known.state if known is not None else "offline"
     active = ROLES.get(state, "Stopped") == "Started"
-    return Copy(owner if active else 0, active_role if active else "Stopped", failed=state == "failed")
+    return ResourceInstance(owner if active else 0, active_role if active else "Stopped", failed=state == "failed")
 
 
-def _standbys(view: ClusterView, spec: ResourceSpec) -> Iterator[Copy]:
+def _standbys(view: ClusterView, spec: ResourceSpec) -> Iterator[ResourceInstance]:
     """Yield the replicas that are in sync and follow the current primary."""
     assignment, up = view.assignments.get(spec.group), view.authority.up()
     if assignment is None or assignment.record.phase != "run":
@@ -73,18 +73,18 @@ def _standbys(view: ClusterView, spec: ResourceSpec) -> Iterator[Copy]:
         is_present = node in up and status.incarnation == up[node].record.incarnation
         follows = status.complete and status.is_exact and status.number == assignment.record.number
         if is_present and follows and node != assignment.record.owner:
-            yield Copy(node, "Unpromoted")
+            yield ResourceInstance(node, "Unpromoted")
 
 
-def _described(view: ClusterView, spec: ResourceSpec, copy: Copy) -> Iterator[str]:
-    active = copy.node != 0
+def _described(view: ClusterView, spec: ResourceSpec, instance: ResourceInstance) -> Iterator[str]:
+    active = instance.node != 0
     yield (
-        f'<resource id={quoteattr(agent_instance(spec.id))} resource_agent={quoteattr(spec.type)} role="{copy.role}" '
+        f'<resource id={quoteattr(agent_instance(spec.id))} resource_agent={quoteattr(spec.type)} role="{instance.role}" '
         f'active="{_word(active)}" orphaned="false" blocked="false" managed="true" '
-        f'failed="{_word(copy.failed)}" nodes_running_on="{int(active)}">'
+        f'failed="{_word(instance.failed)}" nodes_running_on="{int(active)}">'
     )
     if active:
-        yield f'<node name={quoteattr(node_name(view, copy.node))} id="{copy.node}" cached="true"/>'
+        yield f'<node name={quoteattr(node_name(view, instance.node))} id="{instance.node}" cached="true"/>'
     yield "</resource>"
 
 

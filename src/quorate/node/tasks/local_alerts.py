@@ -26,7 +26,7 @@ from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.alerts import TICK_S, cluster_name, deliver, message_of
-from quorate.node.tasks.local_copy import read_copy
+from quorate.node.tasks.local_copy import read_store_snapshot
 from quorate.ports.alerts import AlertSender
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
@@ -155,7 +155,7 @@ class LocalAlertTask:
                 self._in_run = state
         with contextlib.suppress(*_FILE_ERRORS):
             if self._copied is None and self._state.alerts and not self._context.cache_updated_at:
-                await self._disk.run(self._read_copy)
+                await self._disk.run(self._read_snapshot)
         with contextlib.suppress(*_FILE_ERRORS):
             if (receivers := self._receivers()) != self._keys_read_for or self._state.alerts:
                 self._keys, self._keys_read_for = await self._disk.run(self._paths.secret_keys.read_bytes), receivers
@@ -164,13 +164,13 @@ class LocalAlertTask:
                 await self._disk.run(partial(write_file, self._paths.local_alerts_on_disk, encode(state)))
                 self._on_disk = state
 
-    def _read_copy(self) -> None:
+    def _read_snapshot(self) -> None:
         """Load the receivers from the snapshot. The thread sets them itself, because it can outlast the timeout."""
-        copy, found = read_copy(self._paths.database_copy), list[AlertReceiver]()
-        if copy is None or copy.manifest.cluster_id != self._context.identity.cluster_id:
+        snapshot, found = read_store_snapshot(self._paths.store_snapshot), list[AlertReceiver]()
+        if snapshot is None or snapshot.manifest.cluster_id != self._context.identity.cluster_id:
             log.warning("alert", detail="nobody is told: this node has no usable snapshot of the cluster database")
         else:
-            for entry in (entry for entry in copy.entries if entry.key.startswith(keys.SPEC_ALERT)):
+            for entry in (entry for entry in snapshot.entries if entry.key.startswith(keys.SPEC_ALERT)):
                 with contextlib.suppress(Damaged):
                     found.append(decode(entry.value, AlertReceiver))
         self._copied = found

@@ -2,7 +2,7 @@
 
 The snapshot is an ordinary backup archive with checksums. A few seconds after a store change, all cached keys are read
 in one request and written to a new file, which atomically replaces the previous one. If the disk is full or hangs, only
-the snapshot fails, and `LocalCopyTask.problem` has the reason.
+the snapshot fails, and `StoreSnapshotTask.problem` has the reason.
 
 Before a new daemon replaces its predecessor's snapshot, it compares that with the store. If the store lacks changes
 that the snapshot has, the cluster was started from older data. The snapshot is then kept under another name, as
@@ -40,13 +40,13 @@ DISK_TIMEOUT_S: Final = 30.0
 READ_TIMEOUT_S: Final = 10.0
 
 
-class LocalCopyTask:
+class StoreSnapshotTask:
     """Keeps a snapshot of the store on this node's disk. `pack` turns a read of the store into an archive."""
 
     def __init__(self, context: NodeContext, pack: Callable[[Snapshot], Awaitable[BackupArchive]]) -> None:
         self._context, self._view = context, context.view
         self._store = context.store
-        self._path = path = context.file_paths.database_copy
+        self._path = path = context.file_paths.store_snapshot
         self._cluster_id = context.identity.cluster_id
         self.problem: Problem | None = None
         """Why the last snapshot could not be written, or None."""
@@ -93,7 +93,7 @@ class LocalCopyTask:
     async def is_ahead(self) -> bool:
         """Return True if the store lacks changes that this node read before the daemon started. Raises StoreError."""
         try:
-            previous = await self._disk.run(lambda: read_copy(self._path))
+            previous = await self._disk.run(lambda: read_store_snapshot(self._path))
         except (DiskNotResponding, OSError):
             return False
         if previous is None:
@@ -106,7 +106,7 @@ class LocalCopyTask:
         if self._compared:
             return
         try:
-            self._archived = await self._disk.run(lambda: _archive_newer_copy(self._path, now, self._cluster_id))
+            self._archived = await self._disk.run(lambda: _archive_newer_snapshot(self._path, now, self._cluster_id))
         except (DiskNotResponding, OSError) as problem:
             log.warning("copy", detail=f"the previous snapshot of the cluster database cannot be compared: {problem}")
             return
@@ -131,20 +131,24 @@ class LocalCopyTask:
                     self._archived = self.older_database = None
 
 
-def _archive_newer_copy(path: Path, now: Snapshot, cluster_id: str) -> tuple[Path, BackupManifest] | None:
+def _archive_newer_snapshot(path: Path, now: Snapshot, cluster_id: str) -> tuple[Path, BackupManifest] | None:
     """Archive the previous snapshot if the store lacks changes that it has.
 
     Return the newest archived snapshot, or None if there is none.
     """
-    previous = read_copy(path)
+    previous = read_store_snapshot(path)
     if previous is not None and lacks_changes(now, cluster_id, previous):
         path.rename(path.with_name(_archive_name(path, f"{previous.manifest.generation}.{previous.manifest.revision}")))
-    kept = [(one, found.manifest) for one in path.parent.glob(_archive_name(path, "*")) if (found := read_copy(one))]
+    kept = [
+        (one, found.manifest)
+        for one in path.parent.glob(_archive_name(path, "*"))
+        if (found := read_store_snapshot(one))
+    ]
     ours = [(one, found) for one, found in kept if found.cluster_id == cluster_id]
     return max(ours, key=lambda one: (one[1].generation, one[1].revision), default=None)
 
 
-def read_copy(path: Path) -> Backup | None:
+def read_store_snapshot(path: Path) -> Backup | None:
     """Read a store snapshot, or return None if it is missing or corrupt."""
     with contextlib.suppress(Refused, Damaged):  # a missing or corrupt snapshot proves nothing
         return read_archive(read_backup(path), str(path))

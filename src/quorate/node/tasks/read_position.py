@@ -1,6 +1,6 @@
 """Persist how far this node has read the store, to detect a rollback of the store after a power loss.
 
-The store snapshot on this node's disk may be some seconds old (`node.tasks.local_copy`). The read position is only
+The store snapshot on this node's disk may be some seconds old (`node.tasks.store_snapshot`). The read position is only
 three numbers, and is written within half a second. So its file's mtime also tells a forced quorum how old this node's
 data is.
 """

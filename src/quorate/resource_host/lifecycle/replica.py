@@ -105,7 +105,7 @@ class HostedReplica:
         self._troubled_reports = 0
         """How many consecutive reports have found a problem."""
         self._is_not_followed = False
-        self._has_new_copy = False
+        self._was_rebuilt = False
         """True from a rebuild until it is reported as fitting. Only then does the daemon order another one."""
         self._stopped_for: ReplicaRequest | None = None
         """The administrator request for which the replica was stopped, until the request has been executed."""
@@ -222,7 +222,7 @@ class HostedReplica:
                 position = await self._type.position()
                 data = position.data if position else ""
                 await self._remember(number=step.number, complete=True, data=data, adoption=step.adoption.number)
-                self._has_new_copy = True
+                self._was_rebuilt = True
             case "acknowledge":
                 in_force = await self._type.acknowledge_by(step.members, step.copies)
                 self._setting, self._since = (step.members, step.copies), in_force.order
@@ -237,14 +237,14 @@ class HostedReplica:
         if request is not None and request.id != self._remembered.request and request != self._stopped_for:
             await self._type.stop_standby()
             self._stopped_for = request
-        if not self._awaits_copy:
+        if not self._awaits_rebuild:
             await self._type.stand_by(primary)
             if self._stopped_for is not None:
                 await self._remember(request=self._stopped_for.id)
                 self._stopped_for = None
 
     @property
-    def _awaits_copy(self) -> bool:
+    def _awaits_rebuild(self) -> bool:
         return self._stopped_for is not None and self._stopped_for.rebuilds
 
     async def _rebuild(self, primary: Replica) -> None:
@@ -252,20 +252,20 @@ class HostedReplica:
 
         Abort if the primary changes, because it may never respond again.
         """
-        copy = start_task(call_type(lambda: self._type.rebuild(primary)), f"copy {self._resource_id}", raises=Exception)
+        task = start_task(call_type(lambda: self._type.rebuild(primary)), f"copy {self._resource_id}", raises=Exception)
         try:
-            while not (await asyncio.wait({copy}, timeout=REPORT_INTERVAL_S))[0]:
+            while not (await asyncio.wait({task}, timeout=REPORT_INTERVAL_S))[0]:
                 if self._step is not None and self._step.primary != primary.node:
                     break
                 if self._last_report is not None:
                     self._host.report_replica(replace(self._last_report, details=self._details()))
         finally:
-            copy.cancel()
-            await asyncio.wait({copy})
-        if copy.cancelled():
+            task.cancel()
+            await asyncio.wait({task})
+        if task.cancelled():
             await self._type.terminate()
             raise ResourceFailed(f"the resync from {primary.node} was given up, because the primary has changed")
-        copy.result()
+        task.result()
 
     def _details(self) -> ReplicaDetails:
         details = self._type.details()
@@ -310,7 +310,7 @@ class HostedReplica:
                 fits = await self._calls.call("fits", self._type.fits)
             if primary and not self._changed.is_set():
                 followers = dict(await self._calls.call("followers", self._type.followers))
-            fits = fits or self._has_new_copy
+            fits = fits or self._was_rebuilt
             if self._changed.is_set():
                 return  # the next report follows immediately
             trouble, details = readable(self._type.problem()), self._details()
@@ -327,7 +327,7 @@ class HostedReplica:
             if self._changed.is_set():
                 return
         request = self._remembered.request
-        if self._stopped_for is not None and self._problem and not self._awaits_copy:  # a restart that fails
+        if self._stopped_for is not None and self._problem and not self._awaits_rebuild:  # a restart that fails
             request, details = self._stopped_for.id, replace(details, stall=self._problem)
         self._last_report = ReplicaReport(
             resource_id=self._resource_id,
@@ -338,7 +338,7 @@ class HostedReplica:
             position=position.order if position else None,
             complete=self._remembered.complete and (position is not None or fits),
             has_data=has_data,
-            fits=fits and not self._awaits_copy,
+            fits=fits and not self._awaits_rebuild,
             members=self._setting[0],
             copies=self._setting[1],
             order=self._order,
@@ -349,5 +349,5 @@ class HostedReplica:
             details=details,
             request=request,
         )
-        self._has_new_copy = False
+        self._was_rebuilt = False
         self._host.report_replica(self._last_report)

@@ -57,7 +57,14 @@ OWN_PROPERTIES: Final = frozenset({DEPTH, PROMOTE, *LIMITS.values()})
 """The properties that are not passed to the agent as parameters."""
 PACEMAKER: Final = Path(__file__).with_name("pacemaker")
 """The directory with the shims for Pacemaker's command-line tools."""
-COPIES: Final = ("clone_max", "clone_node_max", "master_max", "master_node_max", "promoted_max", "promoted_node_max")
+CLONE_META_ATTRIBUTES: Final = (
+    "clone_max",
+    "clone_node_max",
+    "master_max",
+    "master_node_max",
+    "promoted_max",
+    "promoted_node_max",
+)
 """Pacemaker's meta-attributes that tell an agent how many clone instances run, and how many are promoted."""
 WITHOUT_PROMOTION: Final = frozenset({"heartbeat:SAPInstance", "heartbeat:db2", "heartbeat:mysql", "heartbeat:pgsql"})
 """The agents that run a single instance without promotion, unless replication is configured."""
@@ -328,14 +335,14 @@ class OcfAgent(SandboxedService):
         cls, action: str, name: str, values: Mapping[str, PropertyValue], *, depth: int = 0, is_probe: bool = False
     ) -> dict[str, str]:
         """Return the environment in which the agent is called for the resource `name` with these properties."""
-        copies = {f"CRM_meta_{name}": "1" for name in COPIES} | {"CRM_meta_promotable": "true"}
+        clone_meta = {f"CRM_meta_{name}": "1" for name in CLONE_META_ATTRIBUTES} | {"CRM_meta_promotable": "true"}
         parameters = {
             **{name: str(value) for name, value in values.items() if value not in (None, "")},
             "CRM_meta_timeout": str(cls._timeout_ms(action, values)),
             # Agents tell a probe from a recurring monitor by this value.
             "CRM_meta_interval": "10000" if action == "monitor" and not is_probe else "0",
             "crm_feature_set": "3.15.0",
-            **(copies if values.get(PROMOTE) is True else {}),
+            **(clone_meta if values.get(PROMOTE) is True else {}),
         }
         return {
             "PATH": f"{PACEMAKER}:{os.defpath}:/usr/sbin:/sbin",

@@ -52,7 +52,7 @@ CHECK_S: Final = 10.0
 """The monitor interval of a replica that follows the primary."""
 RETRY_S: Final = 1.0
 """The monitor interval of a replica that does not follow a primary yet."""
-COPIES_S: Final = 3.0
+ROLES_INTERVAL_S: Final = 3.0
 """The interval at which the primary queries which replicas follow it."""
 FOLLOW_TIMEOUT_S: Final = 60.0
 """How long one `rebuild` attempt waits for the replica to follow the primary."""
@@ -81,8 +81,8 @@ class OcfReplica(OcfAgent, ReplicatedType):
         self._follows = asyncio.Event()
         """Set if the agent knows the primary, and permits a promotion of this replica."""
         self._score: int | None = None
-        self._copies = Copies()
-        self._copies_until_s = 0.0
+        self._roles = CloneRoles()
+        self._roles_until_s = 0.0
         self._followed = Followed()
         self._watch: asyncio.Task[None] | None = None
 
@@ -127,7 +127,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         """Make the replica wait for a new primary. An agent cannot block changes from the previous one."""
         await self._end_watch()
         await self._start_standby()
-        self._copies, self._primary = Copies(), None
+        self._roles, self._primary = CloneRoles(), None
         await self._check_standby()
         self._watch = start_supervised(f"watch {self.context.resource_id}", self._keep_watch)
 
@@ -183,8 +183,8 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     async def _meet_primary(self, node: str) -> bool:
         """Notify the agent of the new primary. Return False if `node` is not promoted yet."""
-        self._copies = await self._ask_for_copies()
-        if self._copies.primary != node:
+        self._roles = await self._query_roles()
+        if self._roles.primary != node:
             return False
         if "notify" in self.metadata.actions:
             require("notify", await self._call("notify"))
@@ -227,7 +227,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         await self._start_standby()
         require("promote", await self._call("promote"))
         self._is_primary, self._primary = True, None
-        self._copies, self._copies_until_s = Copies(primary=self.context.node), 0.0
+        self._roles, self._roles_until_s = CloneRoles(primary=self.context.node), 0.0
         await self._monitor(0)
         await self._read_followed()
         await self._write_followed((self.context.node,), (promotion.generation, 0))
@@ -245,10 +245,10 @@ class OcfReplica(OcfAgent, ReplicatedType):
     async def followers(self) -> Mapping[str, tuple[int, ...]]:
         """Return the replicas whose agents know this primary."""
         now_s = asyncio.get_running_loop().time()
-        if now_s >= self._copies_until_s:
-            self._copies = await self._ask_for_copies()
-            self._copies_until_s = now_s + COPIES_S
-        return dict.fromkeys(self._copies.standbys, self._followed.until[self.context.node])
+        if now_s >= self._roles_until_s:
+            self._roles = await self._query_roles()
+            self._roles_until_s = now_s + ROLES_INTERVAL_S
+        return dict.fromkeys(self._roles.standbys, self._followed.until[self.context.node])
 
     @override
     async def offline(self) -> None:
@@ -286,11 +286,11 @@ class OcfReplica(OcfAgent, ReplicatedType):
     def _key(self) -> str:
         return f"replicas/{self.context.resource_id}"
 
-    async def _ask_for_copies(self) -> Copies:
+    async def _query_roles(self) -> CloneRoles:
         """Query `crm_mon` for the nodes on which the clone instances run."""
         end = await self._run((str(PACEMAKER / "crm_mon"),), await self._environment("monitor", 0), SHIM_TIMEOUT_MS)
         try:
-            return _read_copies(end.output, agent_instance(self.context.resource_id))
+            return _parse_roles(end.output, agent_instance(self.context.resource_id))
         except ET.ParseError:
             raise ResourceFailed(f"the cluster does not say where the instances run: {end.text}") from None
 
@@ -314,7 +314,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     @override
     async def _environment(self, action: str, depth: int, *, is_probe: bool = False) -> dict[str, str]:
-        variables = copy_variables(self._copies, agent_instance(self.context.resource_id), notify=action == "notify")
+        variables = notify_variables(self._roles, agent_instance(self.context.resource_id), notify=action == "notify")
         own = {f"OCF_RESKEY_{name}": value for name, value in variables.items()}
         return await super()._environment(action, depth, is_probe=is_probe) | own
 
@@ -352,7 +352,7 @@ def _make_type(name: str, single: type[OcfAgent]) -> type[OcfReplica]:
     return type("OcfReplica", (OcfReplica,), own)
 
 
-class Copies(LocalValue, kw_only=True):
+class CloneRoles(LocalValue, kw_only=True):
     """The nodes on which the instances of a promotable clone run, by role."""
 
     primary: str = ""
@@ -361,28 +361,28 @@ class Copies(LocalValue, kw_only=True):
     """The nodes whose replicas are in sync and follow the primary."""
 
 
-def _read_copies(status: str, resource: str) -> Copies:
+def _parse_roles(status: str, resource: str) -> CloneRoles:
     """Parse the output of `crm_mon` into the roles of a resource's instances. Raises ET.ParseError."""
     places: dict[str, list[str]] = {}
     for element in ET.fromstring(status).iter("resource"):  # noqa: S314 - the service of this node has written it
         if element.get("id") == resource:
             nodes = [node.get("name", "") for node in element.iter("node")]
             places.setdefault(element.get("role", ""), []).extend(nodes)
-    return Copies(primary="".join(places.get("Promoted", ())[:1]), standbys=tuple(places.get("Unpromoted", ())))
+    return CloneRoles(primary="".join(places.get("Promoted", ())[:1]), standbys=tuple(places.get("Unpromoted", ())))
 
 
-def copy_variables(copies: Copies, resource: str, *, notify: bool) -> Mapping[str, str]:
+def notify_variables(roles: CloneRoles, resource: str, *, notify: bool) -> Mapping[str, str]:
     """Return the `CRM_meta_notify_*` variables of an action, without the prefix `OCF_RESKEY_`.
 
     Pacemaker passes the locations of all clone instances to every action. It also calls `notify` before and after each
     action on any instance. Agents that only point their replicas at the primary need just one of these notifications.
     With `notify`, the variables describe that one: post-promote.
     """
-    primaries = (copies.primary,) if copies.primary else ()
+    primaries = (roles.primary,) if roles.primary else ()
     nodes: dict[str, tuple[str, ...]] = {
-        "active": (*primaries, *copies.standbys),
+        "active": (*primaries, *roles.standbys),
         "master": primaries,
-        "slave": copies.standbys,
+        "slave": roles.standbys,
         "promote": primaries if notify else (),
         **dict.fromkeys(("start", "stop", "demote"), ()),
     }

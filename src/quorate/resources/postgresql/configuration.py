@@ -70,7 +70,7 @@ class ReplicationSetting(LocalValue, kw_only=True):
     login: Login | None = None
     """The credentials with which the replica connects to `primary`."""
     admits_clients: bool = False
-    copies_slots: bool = False
+    syncs_slots: bool = False
     """True if the replica has a slot on `primary`, and synchronizes its logical slots."""
     slots_of_members: tuple[str, ...] = ()
     """The value of `synchronized_standby_slots`: the slots that must have a change before a subscriber gets it."""
@@ -81,12 +81,12 @@ def standby_name(node: str) -> str:
     return name if len(name := NAME_PREFIX + node) <= _NAME_BYTES else node
 
 
-def acknowledged_by(standbys: tuple[str, ...], copies: int) -> str:
-    """Return the value of `synchronous_standby_names` that makes each commit wait for `copies` of these standbys."""
-    if copies == 0:
+def acknowledged_by(standbys: tuple[str, ...], num_sync: int) -> str:
+    """Return the value of `synchronous_standby_names` that makes each commit wait for `num_sync` of these standbys."""
+    if num_sync == 0:
         return ""
     names = ", ".join('"{}"'.format(name.replace('"', '""')) for name in standbys)
-    return f"ANY {copies} ({names})"
+    return f"ANY {num_sync} ({names})"
 
 
 def slot_name(node: str) -> str:
@@ -95,10 +95,10 @@ def slot_name(node: str) -> str:
     return SLOT_PREFIX + plain + (f"_{hashlib.sha256(node.encode()).hexdigest()[:8]}" if plain != node else "")
 
 
-def fixed_values(settings: Settings, *, copies_slots: bool) -> dict[str, str]:
+def fixed_values(settings: Settings, *, syncs_slots: bool) -> dict[str, str]:
     """Return the settings for the server's command line, where ALTER SYSTEM cannot override them."""
     level = {"wal_level": "logical" if settings.logical_replication else "replica"}
-    return FIXED | level | ({"hot_standby_feedback": "on"} if copies_slots else {})
+    return FIXED | level | ({"hot_standby_feedback": "on"} if syncs_slots else {})
 
 
 def main_file(settings: Settings, directory: str, log_disk_bytes: int, version: str) -> str:
@@ -109,7 +109,7 @@ def main_file(settings: Settings, directory: str, log_disk_bytes: int, version: 
         **({"allow_alter_system": "off"} if version >= "17" else {}),  # it could empty synchronous_standby_names
         **archive_settings(settings.backup_options, settings.given, directory),
         **settings.given,
-        **fixed_values(settings, copies_slots=False),
+        **fixed_values(settings, syncs_slots=False),
         "quorate.name_prefix": NAME_PREFIX,  # without it, standbys of versions 1.0 and 1.1 use their bare node names
         "hba_file": f"{directory}/{ACCESS}",
         "ident_file": f"{directory}/{USER_NAMES}",
@@ -129,7 +129,7 @@ def setting_lines(values: Mapping[str, str]) -> str:
 def replication_file(setting: ReplicationSetting, settings: Settings, directory: str, node: str) -> str:
     """Return the contents of the file with the settings that change at run time."""
     values = dict(zip(CHANGING, replication_values(setting, settings, directory, node), strict=True))
-    if setting.copies_slots and setting.primary is not None:
+    if setting.syncs_slots and setting.primary is not None:
         values |= {"primary_slot_name": slot_name(node), "sync_replication_slots": "on"}
     if setting.slots_of_members:
         values["synchronized_standby_slots"] = ", ".join(setting.slots_of_members)

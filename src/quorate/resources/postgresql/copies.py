@@ -18,7 +18,7 @@ from quorate.resources.postgresql.positions import PRIMARY_QUERY, PrimaryState, 
 from quorate.resources.postgresql.server import STANDBY_MARK, Server
 from quorate.resources.postgresql.session import QueryFailed, QueryRefused, Row, Session
 from quorate.resources.postgresql.slots import FAILOVER_SLOTS, create_slot
-from quorate.resources.postgresql.statements import AWAIT_PROMOTION, COPY_PROGRESS, IS_PRIMARY, TABLESPACES
+from quorate.resources.postgresql.statements import AWAIT_PROMOTION, BASE_BACKUP_PROGRESS, IS_PRIMARY, TABLESPACES
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_task
@@ -40,7 +40,7 @@ REMOVE_FILES: Final = read_script(__file__, "remove-files")
 RECOVER: Final = read_script(__file__, "recover", MAIN=MAIN)
 
 
-class Copies:
+class Rebuilder:
     """Queries the primary on behalf of one replica, and rebuilds the replica from it."""
 
     def __init__(self, context: Context, directories: Directories, server: Server, logins: Logins) -> None:
@@ -59,7 +59,7 @@ class Copies:
 
     async def ask(self, primary: Replica) -> PrimaryState | None:
         """Query a primary's WAL state. Return None if it does not respond, or is not promoted soon."""
-        slot = [create_slot(slot_name(self._context.node))] * self._server.copies_slots
+        slot = [create_slot(slot_name(self._context.node))] * self._server.syncs_slots
         try:
             rows = await self._ask(primary, AWAIT_PROMOTION, *slot, PRIMARY_QUERY, timeout_s=ASK_LIMIT_S)
         except QueryFailed as problem:
@@ -171,14 +171,14 @@ class Copies:
                 raise ResourceFailed(f"the primary does not respond: {problem}") from problem
         assert self._logins.accepted is not None
         source = connection(primary, self._logins.accepted, self._server.settings, str(self._directories.run))
-        directories = await self._directories.begin_copy(self._server.settings, tablespaces)
+        directories = await self._directories.mark_incomplete(self._server.settings, tablespaces)
         reason = await self._rewind(source) if found.usable else "there was no usable replica"
         if reason and self._server.settings.copy_from_backup:
             await self._empty("restoring a backup", directories)
             reason = "" if await from_backup() else reason
         if reason:
             self._context.log(f"getting a base backup from {primary.node}: {reason}")
-            await self._copy(primary, source, directories)
+            await self._base_backup(primary, source, directories)
 
     async def _require_same_database(self, primary: Replica) -> None:
         wanted, own = await self.ask(primary), await self._server.control_data()
@@ -229,12 +229,12 @@ class Copies:
         directories = (self._server.settings.data_folder, str(self._directories.run))
         return await self._run("replaying the WAL", *shell_command(RECOVER, *directories, self._server.program))
 
-    async def _copy(self, primary: Replica, source: str, directories: tuple[str, ...]) -> None:
+    async def _base_backup(self, primary: Replica, source: str, directories: tuple[str, ...]) -> None:
         detail, settings = f"copying all data of {primary.node}", self._server.settings
         await self._empty(detail, directories)
         log = ("--waldir", settings.wal_folder) if settings.wal_folder else ()
         words = ("--pgdata", settings.data_folder, *log, "--checkpoint", "fast", "--no-password", "--dbname", source)
-        watch = start_task(self._watch_copy(primary, detail), "progress of a copy")
+        watch = start_task(self._poll_progress(primary, detail), "progress of a copy")
         try:
             end = await self._run(detail, "pg_basebackup", *words)
         finally:
@@ -242,11 +242,11 @@ class Copies:
         if end.exit_code != 0:
             raise ResourceFailed(f"the data of {primary.node} cannot be copied: {end.text}")
 
-    async def _watch_copy(self, primary: Replica, detail: str) -> None:
+    async def _poll_progress(self, primary: Replica, detail: str) -> None:
         while True:
             await asyncio.sleep(PROGRESS_S)
             with contextlib.suppress(QueryFailed):
-                for sent, total in await self._ask(primary, COPY_PROGRESS, timeout_s=ASK_LIMIT_S):
+                for sent, total in await self._ask(primary, BASE_BACKUP_PROGRESS, timeout_s=ASK_LIMIT_S):
                     self.progress = f"{detail}: {100 * int(sent) // int(total)} % of {size_text(int(total))}"
 
     async def _run(self, detail: str, program: str, *arguments: str) -> CallEnd:

@@ -183,7 +183,7 @@ class Directories:
 
         return await self._run(work)
 
-    async def begin_copy(self, settings: Settings, tablespaces: Collection[str] = ()) -> tuple[str, ...]:
+    async def mark_incomplete(self, settings: Settings, tablespaces: Collection[str] = ()) -> tuple[str, ...]:
         """Write the marker for incomplete data, and create their directories. Return all directories of the copy.
 
         Raise CannotComeOnlineHere if a directory contains unrelated files, because the copy would delete them.
@@ -199,7 +199,7 @@ class Directories:
         await self._run(work)
         return settings.data_folder, *others
 
-    async def end_copy(self, settings: Settings) -> None:
+    async def mark_complete(self, settings: Settings) -> None:
         """Remove the marker for incomplete data."""
 
         def work() -> None:

@@ -33,13 +33,13 @@ RETURN_BYTES: Final = 16 << 20
 """A member is dropped when its replay lags the best replica by `LEAVE_BYTES`, and readmitted within `RETURN_BYTES`."""
 
 
-def without_backlog(applied: Mapping[str, int], members: Collection[str], copies: int) -> set[str]:
+def without_backlog(applied: Mapping[str, int], members: Collection[str], num_sync: int) -> set[str]:
     """Return the standbys that are not far behind the best members. `applied` holds the replay LSN of each.
 
     A failover waits until every member has replayed all its WAL. The best members always stay, so that each commit
-    still has its `copies`. Non-members are not used as the baseline, because the cluster may never rely on them.
+    still has its `num_sync`. Non-members are not used as the baseline, because the cluster may never rely on them.
     """
-    best = min(sorted((end for node, end in applied.items() if node in members), reverse=True)[:copies], default=0)
+    best = min(sorted((end for node, end in applied.items() if node in members), reverse=True)[:num_sync], default=0)
     return {node for node, end in applied.items() if best - end <= (LEAVE_BYTES if node in members else RETURN_BYTES)}
 
 
@@ -52,27 +52,27 @@ class Members:
         self.lags = Lags()
         self._context, self._server, self._setting = context, server, setting
         self._names: tuple[str, ...] = ()
-        self._copies = 0
+        self._num_sync = 0
         self._unprotected_until = 0
         """Commits up to this LSN may have been acknowledged without waiting for the synchronous standbys."""
 
-    async def admit_clients(self, names: tuple[str, ...], copies: int, end: int) -> None:
-        """Admit clients to a new primary once `copies` of these nodes have the WAL up to `end`.
+    async def admit_clients(self, names: tuple[str, ...], num_sync: int, end: int) -> None:
+        """Admit clients to a new primary once `num_sync` of these nodes have the WAL up to `end`.
 
         With fewer nodes than that, admit them immediately, but their commits wait.
         """
-        self._names, self._copies, self._unprotected_until = names, copies, 0
+        self._names, self._num_sync, self._unprotected_until = names, num_sync, 0
         self.problem, self.lags = "", Lags()
-        if copies <= len(names):
+        if num_sync <= len(names):
             await self._wait_for(end)
         await self._setting.load(replace(self._wanted(), admits_clients=True))
         if wrong := await self._server.query(statements.WRONG_ACCESS):
             raise CannotComeOnlineAnywhere(f"access has a wrong line: {wrong[0][0]}")
 
     def _wanted(self) -> ReplicationSetting:
-        slots = tuple(map(slot_name, self._names)) if self._server.copies_slots else ()
-        wanted = acknowledged_by(self._standbys(self._names), self._copies)
-        wanted = wanted if self._copies <= len(self._names) else NOBODY
+        slots = tuple(map(slot_name, self._names)) if self._server.syncs_slots else ()
+        wanted = acknowledged_by(self._standbys(self._names), self._num_sync)
+        wanted = wanted if self._num_sync <= len(self._names) else NOBODY
         return replace(self._setting.current, acknowledged_by=wanted, slots_of_members=slots)
 
     def _standbys(self, nodes: tuple[str, ...]) -> tuple[str, ...]:
@@ -80,33 +80,33 @@ class Members:
         return tuple(map(standby_name, nodes))
 
     async def _wait_for(self, end: int) -> None:
-        names, copies = self._standbys(self._names), self._copies
+        names, num_sync = self._standbys(self._names), self._num_sync
         nodes, now = ", ".join(self._names), asyncio.get_running_loop().time
         began_s = connected_s = now()
-        while copies:
-            report_waiting(self._context, f"waiting until {copies} of the nodes {nodes} follow")
-            ((count,),) = await self._server.query(*statements.wait_for_members(names, copies, end))
-            if int(count) >= copies:
+        while num_sync:
+            report_waiting(self._context, f"waiting until {num_sync} of the nodes {nodes} follow")
+            ((count,),) = await self._server.query(*statements.wait_for_members(names, num_sync, end))
+            if int(count) >= num_sync:
                 return
-            if len(await self._server.query(statements.connected(names))) >= copies:
+            if len(await self._server.query(statements.connected(names))) >= num_sync:
                 connected_s = now()
             if now() > min(began_s + MEMBERS_TIMEOUT_S, connected_s + CONNECT_TIMEOUT_S):
                 raise MembersDoNotFollow(
                     f"too few replicas follow the new primary (it waited for {nodes}); it starts again without them"
                 )
 
-    async def use(self, names: tuple[str, ...], copies: int) -> None:
+    async def use(self, names: tuple[str, ...], num_sync: int) -> None:
         """Change the synchronous standbys. Commits block briefly, until the previous setting is surely out of use."""
-        self._names, self._copies = names, copies
+        self._names, self._num_sync = names, num_sync
         if self._setting.is_used(self._wanted()):
             return
-        if copies:
+        if num_sync:
             end = await self._setting.hold_back()
             if self._setting.was_overridden:
                 self._unprotected_until = max(self._unprotected_until, end)
         await self._setting.load(self._wanted())
         self._setting.was_overridden = False
-        if 0 < copies <= len(names):
+        if 0 < num_sync <= len(names):
             await self._server.query(*statements.release_commits(self._standbys(names)))
 
     async def followers(self) -> Mapping[str, int]:
@@ -117,7 +117,7 @@ class Members:
         """
         await self._end_false_standbys()
         await self._setting.check()
-        await self.use(self._names, self._copies)
+        await self.use(self._names, self._num_sync)
         places = await self._server.query(statements.APPLIED)
         applied = {name.removeprefix(NAME_PREFIX): int(place) for _, name, place in places if name}
         self.lags.note(int(places[0][0]), applied, running_time_s())
@@ -128,7 +128,7 @@ class Members:
         ]
         has = {node: int(on_disk) for node, on_disk, _ in rows if int(on_disk) >= self._unprotected_until}
         applied = {node: int(end) for node, _, end in rows if node in has}
-        return {node: has[node] for node in without_backlog(applied, self._names, self._copies)}
+        return {node: has[node] for node in without_backlog(applied, self._names, self._num_sync)}
 
     async def _end_false_standbys(self) -> None:
         """Terminate sessions that impersonate a member, and rely on no standby that lacks the LSN they confirmed.

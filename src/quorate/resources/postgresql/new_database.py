@@ -22,7 +22,7 @@ async def create_database(context: Context, folders: Directories, server: Server
     if settings.take_over and not await folders.has_database(settings):
         raise nothing_to_take_over(settings.data_folder)
     was_interrupted = not (await folders.look(settings)).is_complete
-    places = await folders.begin_copy(settings)
+    places = await folders.mark_incomplete(settings)
     if was_interrupted:
         await server.run(*shell_command(EMPTY, *places))
     usual = ("--data-checksums", "--encoding", "UTF8", "--locale", "C.UTF-8", "--wal-segsize", SEGMENT_MIB)
@@ -33,4 +33,4 @@ async def create_database(context: Context, folders: Directories, server: Server
     await server.kill()
     if end.exit_code != 0:
         raise ResourceFailed(f"the database was not created: {end.text}")
-    await folders.end_copy(settings)
+    await folders.mark_complete(settings)

@@ -16,7 +16,7 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 MARK: Final = read_script(__file__, "mark-standby", STANDBY_MARK=STANDBY_MARK)
 
 
-def older_copy(server: Server) -> CannotComeOnlineHere:
+def stale_data_error(server: Server) -> CannotComeOnlineHere:
     """Return the error for data that are behind their reported position."""
     return CannotComeOnlineHere(
         f"the data in {server.settings.data_folder} are older than those that this node had before"
@@ -37,4 +37,4 @@ async def check_recovered(server: Server, log: ServerLog, reached: tuple[int, ..
         await server.kill()
         if not standby:  # crash recovery has written records that diverge from the real WAL
             await server.run(*shell_command(MARK, server.settings.data_folder))
-        raise older_copy(server)
+        raise stale_data_error(server)

@@ -26,7 +26,7 @@ from quorate.resources.long_steps import report_waiting, wait_with_progress
 from quorate.resources.postgresql import statements
 from quorate.resources.postgresql.backups.backups import Backups
 from quorate.resources.postgresql.changes import Changes
-from quorate.resources.postgresql.copies import Copies
+from quorate.resources.postgresql.copies import Rebuilder
 from quorate.resources.postgresql.crash import find_crash
 from quorate.resources.postgresql.disk_check import DiskCheck
 from quorate.resources.postgresql.folders import Directories, data_version
@@ -38,7 +38,7 @@ from quorate.resources.postgresql.logins import Logins
 from quorate.resources.postgresql.manifest import MANIFEST, Settings
 from quorate.resources.postgresql.members import Members
 from quorate.resources.postgresql.new_database import create_database
-from quorate.resources.postgresql.older_copy import check_recovered, older_copy
+from quorate.resources.postgresql.older_copy import check_recovered, stale_data_error
 from quorate.resources.postgresql.programs import NoPrograms, find_programs
 from quorate.resources.postgresql.server import STANDBY_MARK, TELLS_TIMELINE, Server, ports_of
 from quorate.resources.postgresql.session import QueryFailed
@@ -108,7 +108,7 @@ class Postgresql(ReplicatedType):
         self._members = Members(self.context, self._server, self._setting)
         self._log = ServerLog(self._server)
         self._backups = Backups(self.context, self._directories, self._server, lambda: self.read_settings(Settings))
-        self._copies = Copies(self.context, self._directories, self._server, self._logins)
+        self._rebuilder = Rebuilder(self.context, self._directories, self._server, self._logins)
         self._disk = FullDisk(self.context, self._directories, self._server)
         self._disk_check = DiskCheck(self.context, self._server)
         self._changes = Changes(self._directories, self._server, self._setting, lambda: self.own_file)
@@ -162,7 +162,7 @@ class Postgresql(ReplicatedType):
             return
         if (await self._server.control_data()).was_standby:
             await self._setting.write()
-            await self._copies.end_standby()
+            await self._rebuilder.end_standby()
         if await self._stopped_position() is None:
             raise ResourceFailed(
                 f"the database in {settings.data_folder} still runs, or was not stopped cleanly; stop it with "
@@ -195,8 +195,8 @@ class Postgresql(ReplicatedType):
         if await other.is_given_up(settings, self.given_up):
             self._server.settings = settings
             await self._setting.write()
-            if await self._copies.ask(primary) is None:
-                raise ResourceFailed(self._copies.refusal or self._copies.silence)
+            if await self._rebuilder.ask(primary) is None:
+                raise ResourceFailed(self._rebuilder.refusal or self._rebuilder.silence)
             await other.give_up(settings)
 
     @override
@@ -210,19 +210,19 @@ class Postgresql(ReplicatedType):
         await self._discard_previous_data(primary)
         settings = await self._renew_settings()
         await self._setting.write()
-        tablespaces = await self._copies.check(primary)
-        with self._copies.attempt(primary):
-            ask, after_adoption = partial(self._copies.ask, primary), bool(self.given_up)
-            await self._copies.replace(
-                primary, tablespaces, lambda: self._backups.copy(ask, after_adoption=after_adoption)
+        tablespaces = await self._rebuilder.check(primary)
+        with self._rebuilder.attempt(primary):
+            ask, after_adoption = partial(self._rebuilder.ask, primary), bool(self.given_up)
+            await self._rebuilder.replace(
+                primary, tablespaces, lambda: self._backups.seed_replica(ask, after_adoption=after_adoption)
             )
             await self._changes.look_at_programs(settings)  # the copied data determine the version
             await self._setting.write(primary)
             await self._server.start(standby=True)
             # The copied files become consistent only by replaying the primary's WAL.
-            self._copies.progress = "replaying the WAL of the primary"
-            await wait_with_progress(self.context, self._copies.progress, self._become_whole(primary))
-        await self._directories.end_copy(settings)
+            self._rebuilder.progress = "replaying the WAL of the primary"
+            await wait_with_progress(self.context, self._rebuilder.progress, self._become_whole(primary))
+        await self._directories.mark_complete(settings)
         self._stands_by, self._is_sealed, self._sealed_at = True, False, None
         self._begin_to_follow(primary)
 
@@ -236,7 +236,7 @@ class Postgresql(ReplicatedType):
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(READY_TIMEOUT_S):
                     return await self._server.wait_until_ready()
-            await self._copies.ask(primary)
+            await self._rebuilder.ask(primary)
             await self._setting.write_credentials()
             if await self._server.misses_log():
                 raise ResourceFailed(f"{primary.node} has removed WAL that the base backup needs; raise wal_keep_size")
@@ -286,13 +286,13 @@ class Postgresql(ReplicatedType):
             position = self._sealed_at or await self._standby_position()
             if position is None:
                 return False
-            if (primary := await self._copies.ask(self._followed)) is None:
+            if (primary := await self._rebuilder.ask(self._followed)) is None:
                 return False
             self._fits = primary.can_continue(position)
             await self._setting.write_credentials()  # the primary has just accepted them
         source, login = (self._followed, self._logins.accepted) if self._fits and self._followed else (None, None)
         wanted = replace(self._setting.current, primary=source, login=login, admits_clients=self._fits)
-        wanted = replace(wanted, copies_slots=self._server.copies_slots)
+        wanted = replace(wanted, syncs_slots=self._server.syncs_slots)
         if not self._setting.is_used(wanted):
             self._is_sealed, self._sealed_at = False, None
             try:
@@ -336,11 +336,13 @@ class Postgresql(ReplicatedType):
         is_current = self._streams and self._logins.is_final(self._setting.current.login)
         if self._fits and self._followed is not None and not is_current:
             await self._follow()  # the primary may have removed needed WAL, or the keys were rotated
-        elif self._followed is not None and self._server.copies_slots and running_time_s() >= self._slots_due_s:
+        elif self._followed is not None and self._server.syncs_slots and running_time_s() >= self._slots_due_s:
             self._slots_due_s = running_time_s() + SLOTS_S
             with contextlib.suppress(QueryFailed):
-                self._slot_problem = await self._slots.missing_copies(await self._copies.failover_slots(self._followed))
-        if self._followed is not None and self._stall.is_hopeless(self._copies.silence, running_time_s()):
+                self._slot_problem = await self._slots.unsynced_slots(
+                    await self._rebuilder.failover_slots(self._followed)
+                )
+        if self._followed is not None and self._stall.is_hopeless(self._rebuilder.silence, running_time_s()):
             self._fits = False
         return self._fits
 
@@ -368,7 +370,7 @@ class Postgresql(ReplicatedType):
         if self._stands_by:
             try:
                 if self._followed is not None:
-                    await self._copies.make_tablespaces(self._followed)
+                    await self._rebuilder.make_tablespaces(self._followed)
                 await self.stand_by(self._followed)
             except ResourceProblem as problem:
                 self._start_problem = f"the standby cannot be started again: {problem}"
@@ -383,7 +385,7 @@ class Postgresql(ReplicatedType):
         if not found.usable:  # PostgreSQL itself notices missing data only after a minute
             return "somebody has promoted it" if found.has_diverged else "its data are missing"
         wanted, primary = self.read_settings(Settings), self._followed
-        if self._has_other_port and primary is not None and await self._copies.answers_at(primary, wanted):
+        if self._has_other_port and primary is not None and await self._rebuilder.answers_at(primary, wanted):
             return "the primary uses another port"
         if (
             self._log.refusal
@@ -454,7 +456,7 @@ class Postgresql(ReplicatedType):
         await self._server.require_unused(self._server.settings)
         control = await self._server.control_data()
         if control.position is not None and control.position.order < promotion.reached:
-            raise older_copy(self._server)
+            raise stale_data_error(self._server)
         await self._setting.write()
         was_primary = control.generation == promotion.generation and not control.was_standby
         await self._server.start(standby=not was_primary)
@@ -536,11 +538,11 @@ class Postgresql(ReplicatedType):
         if self._is_primary:
             return replace(details, lags=self._members.lags.of)
         follows = self._stands_by and self._followed is not None and self._fits
-        stall = self._stall.reason(self._copies.silence, running_time_s()) if follows else ""
-        if self._copies.progress and not self._stands_by:  # a rebuild waits for the primary too
-            stall = self._copies.silence
+        stall = self._stall.reason(self._rebuilder.silence, running_time_s()) if follows else ""
+        if self._rebuilder.progress and not self._stands_by:  # a rebuild waits for the primary too
+            stall = self._rebuilder.silence
         fault = self._changes.start_fault
-        return replace(details, stall=stall, progress=self._copies.progress, start_fault=fault)
+        return replace(details, stall=stall, progress=self._rebuilder.progress, start_fault=fault)
 
     @override
     def problem(self) -> str:
@@ -550,7 +552,7 @@ class Postgresql(ReplicatedType):
         if not self._stands_by:
             return ""
         is_refused = self._followed is not None and not self._streams
-        refusal = self._copies.refusal if is_refused else ""
+        refusal = self._rebuilder.refusal if is_refused else ""
         changes = self._changes.problem or self._changes.start_fault
         slots = "" if self.details().stall else self._slot_problem  # a stall also blocks slot synchronization
         return self._log.refusal or self._start_problem or refusal or changes or slots

@@ -40,7 +40,7 @@ START_INTERVAL_S: Final = 0.005
 LONGEST_INTERVAL_S: Final = 0.5
 KILL_TIMEOUT_S: Final = 10.0
 """How long killed processes may take to exit. After that, they are assumed to be blocked on a disk."""
-FIRST_WITH_SLOT_COPIES: Final = "17"
+MIN_SLOT_SYNC_VERSION: Final = "17"
 
 STANDBY_MARK: Final = "quorate.standby"
 """A marker file in a standby's data directory. The type removes it before a promotion, while PostgreSQL removes only
@@ -136,9 +136,9 @@ class Server:
         return str(self._programs() / "postgres")
 
     @property
-    def copies_slots(self) -> bool:
+    def syncs_slots(self) -> bool:
         """Return True if standbys synchronize the logical slots of their primary."""
-        return self.settings.logical_replication and self._version() >= FIRST_WITH_SLOT_COPIES
+        return self.settings.logical_replication and self._version() >= MIN_SLOT_SYNC_VERSION
 
     async def start(self, *, standby: bool) -> None:
         """Start the server, and return immediately. With `standby`, it stays in recovery until it is promoted."""
@@ -157,7 +157,7 @@ class Server:
         copy += f"\n0,{_CRASH}{{\n{_CRASH}w {self._directory / CRASH_MESSAGE}\n}}"
         filters = (f"/{'|'.join(DROPPED)}/d\n{copy}", f"/^({'|'.join(sorted(OWN_SETTINGS))}) *=/Id")
         arguments = (settings.data_folder, str(self._directory), "yes" if standby else "", *filters, str(settings.port))
-        own = fixed_values(settings, copies_slots=self.copies_slots)
+        own = fixed_values(settings, syncs_slots=self.syncs_slots)
         values = {**own, **server_values(settings, str(self._directory)), **self.raised_limits}
         fixed = (f"--{name}={value}" for name, value in values.items())
         words = shell_command(START, *arguments, *server, *fixed)

@@ -65,7 +65,7 @@ class Slots:
             elif is_local == "t":
                 local.append(name)
         if local:
-            can_copy = self._server.copies_slots
+            can_copy = self._server.syncs_slots
             remedy = "give them the option failover" if can_copy else "only PostgreSQL 17 and later can keep them"
             problems.append(f"a move or a failover would lose the logical slots {', '.join(local)}; {remedy}")
         return "; ".join(problems)
@@ -76,7 +76,7 @@ class Slots:
             if not name.startswith(SLOT_PREFIX):
                 self._context.log(f"dropping the slot {name}, because another node has the primary", level="warning")
 
-    async def missing_copies(self, of_primary: list[str]) -> str:
+    async def unsynced_slots(self, of_primary: list[str]) -> str:
         """Return a message naming the primary's slots that this standby lacks, or "" if it has all."""
         names = sorted(set(of_primary) - {name for (name,) in await self._server.query(FAILOVER_SLOTS)})
         if not names:

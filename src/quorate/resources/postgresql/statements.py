@@ -26,7 +26,7 @@ IS_PRIMARY: Final = "SELECT WHERE NOT pg_is_in_recovery()"
 PENDING: Final = "SELECT name FROM pg_settings WHERE pending_restart"
 """The query for the changed settings that need a restart."""
 TABLESPACES: Final = "SELECT place FROM pg_tablespace, pg_tablespace_location(oid) AS place WHERE place LIKE '/%'"
-COPY_PROGRESS: Final = """SELECT backup_streamed, backup_total FROM pg_stat_progress_basebackup
+BASE_BACKUP_PROGRESS: Final = """SELECT backup_streamed, backup_total FROM pg_stat_progress_basebackup
 JOIN pg_stat_activity USING (pid) WHERE client_addr = inet_client_addr() AND backup_total > 0"""
 """The query for the bytes of a base backup that the primary has sent to the calling node, and the expected total."""
 
@@ -174,8 +174,8 @@ setting."""
 LOG_END: Final = "SELECT pg_current_wal_flush_lsn() - '0/0'"
 
 
-def wait_for_members(members: tuple[str, ...], copies: int, place: int) -> tuple[str, str]:
-    """Return statements that wait up to one second until `copies` of these standbys have flushed up to `place`.
+def wait_for_members(members: tuple[str, ...], num_sync: int, place: int) -> tuple[str, str]:
+    """Return statements that wait up to one second until `num_sync` of these standbys have flushed up to `place`.
 
     The result is the number of standbys that have.
     """
@@ -185,7 +185,7 @@ WHERE usename = '{ROLE}' AND application_name IN ({names}) AND flush_lsn >= '0/0
     return (
         f"""DO $$ BEGIN FOR attempt IN 1..500 LOOP
 PERFORM pg_stat_clear_snapshot();
-IF ({count}) >= {copies} THEN RETURN; END IF;
+IF ({count}) >= {num_sync} THEN RETURN; END IF;
 PERFORM pg_sleep(0.002);
 END LOOP; END $$""",
         count,

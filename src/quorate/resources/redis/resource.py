@@ -100,7 +100,7 @@ class Redis(ReplicatedType):
             await self._keep_other_database()
         await self._follow(primary)
         detail = f"copying the data of the primary, from port {self._server.settings.tls_port} of {primary.node}"
-        await wait_with_progress(self.context, detail, self._wait_for_copy())
+        await wait_with_progress(self.context, detail, self._wait_for_sync())
 
     async def _data_of(self, primary: Replica) -> str:
         await self._check_access(None)
@@ -117,7 +117,7 @@ class Redis(ReplicatedType):
         await self.offline()
         raise another_database(self._server.settings.data_folder)
 
-    async def _wait_for_copy(self) -> None:
+    async def _wait_for_sync(self) -> None:
         while (state := await self._server.state()) is None or not state.is_synchronized:
             if not self._server.running:
                 raise ResourceFailed("Redis has exited; its messages are in the cluster log")

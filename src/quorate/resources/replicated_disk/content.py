@@ -86,7 +86,7 @@ def foreign_data(content: Content) -> str:
     return f"it contains {', '.join(content.signatures)}; set device to an empty disk"
 
 
-def way_to_copy(
+def choose_resync(
     content: Content, device: str, source: Metadata, *, has_failed: bool, takes_over: bool
 ) -> Literal["changes", "everything"]:
     """Choose a partial or full resync from `source`. Raise CannotComeOnlineHere if the disk must not be changed.

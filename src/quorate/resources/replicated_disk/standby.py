@@ -7,7 +7,7 @@ from typing import Final
 from quorate.model.amounts import size_text
 from quorate.model.resources.replication import ReplicaDetails
 from quorate.resources.long_steps import report_waiting
-from quorate.resources.replicated_disk.content import Metadata, way_to_copy
+from quorate.resources.replicated_disk.content import Metadata, choose_resync
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.pair import BEGINNING, Invitation
 from quorate.resources.replicated_disk.replica import DiskReplica
@@ -15,8 +15,8 @@ from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import ResourceFailed
 
-COPY_LOOK_S: Final = 0.25
-COPY_BEGINS_S: Final = 10.0
+RESYNC_POLL_INTERVAL_S: Final = 0.25
+RESYNC_CONNECT_TIMEOUT_S: Final = 10.0
 """The timeout for a standby to reach its primary in one resync attempt."""
 
 
@@ -67,7 +67,7 @@ class DiskStandby(DiskReplica):
         self._primary = None
         await self.terminate()
         try:
-            await self._wait_for_copy(primary)
+            await self._wait_for_resync(primary)
         except Exception:
             await self.terminate()
             raise
@@ -78,7 +78,7 @@ class DiskStandby(DiskReplica):
             await self.device.write_note(BEGINNING)
         self._is_rebuilt, self._pair = True, None
 
-    async def _wait_for_copy(self, primary: Replica) -> None:
+    async def _wait_for_resync(self, primary: Replica) -> None:
         waited_s, max_bytes = 0.0, 1
         while (status := self.device.status()) is None or not status.is_in_sync:
             if status is not None and not status.has_disk:
@@ -88,12 +88,12 @@ class DiskStandby(DiskReplica):
                 percent = 100 * (max_bytes - status.differing_bytes) // max_bytes
                 self._progress = f"{percent} % of {size_text(max_bytes)}"
                 report_waiting(self.context, "copying")  # DRBD itself drops an unresponsive peer
-            elif (waited_s := waited_s + COPY_LOOK_S) > COPY_BEGINS_S:
+            elif (waited_s := waited_s + RESYNC_POLL_INTERVAL_S) > RESYNC_CONNECT_TIMEOUT_S:
                 raise ResourceFailed(self._why_not_connected(primary))
             else:
                 await self._accept(primary)
                 report_waiting(self.context, f"connecting to {primary.node}")
-            await self.device.pause(COPY_LOOK_S)
+            await self.device.pause(RESYNC_POLL_INTERVAL_S)
 
     async def _accept(self, primary: Replica) -> None:
         """Prepare the disk for a partial or full resync, and connect with the newest offer."""
@@ -106,7 +106,10 @@ class DiskStandby(DiskReplica):
             self._identity = self._pair.identity
             source = Metadata(ancestry=invitation.ancestry, size_bytes=invitation.size_bytes, identity=self._identity)
             has_failed, takes_over = await device.read_note() == "failed", bool(settings.take_over_from)
-            if way_to_copy(content, settings.device, source, has_failed=has_failed, takes_over=takes_over) == "changes":
+            if (
+                choose_resync(content, settings.device, source, has_failed=has_failed, takes_over=takes_over)
+                == "changes"
+            ):
                 await device.prepare(self._identity, keeps_data=True)
             else:
                 await device.write_note("failed")
@@ -122,8 +125,10 @@ class DiskStandby(DiskReplica):
     def _invitation_from(self, primary: Replica) -> Invitation | None:
         """Return the primary's offer of a resync, or None."""
         found = self._pair.invitation if self._pair is not None else None
-        is_copy = found is not None and found.ancestry is not None
-        return found if found and is_copy and (found.source, found.target) == (primary.address, self._address) else None
+        is_resync = found is not None and found.ancestry is not None
+        return (
+            found if found and is_resync and (found.source, found.target) == (primary.address, self._address) else None
+        )
 
     @override
     def details(self) -> ReplicaDetails:

@@ -19,7 +19,7 @@ from quorate.schema.dependencies import DependencyView, GroupDependencies
 from quorate.schema.explanations import GroupExplanation
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList
-from quorate.schema.objects import CopyView, GroupView, NodeView, PlacesList, ReplicationView, ResourceView
+from quorate.schema.objects import CloneInstanceView, GroupView, NodeView, PlacesList, ReplicationView, ResourceView
 from quorate.web.pages.long_lists import MAX_ROWS
 from quorate.web.pages.settings import shown_value
 from quorate.web.pages.trouble import ShownLog, Trouble, group_trouble
@@ -196,7 +196,7 @@ class GroupPage(LocalValue):
     places: tuple[PlaceRow, ...]
     place: str
     """A description of where a cloned group runs. Empty for other groups."""
-    copies: tuple[tuple[CopyView, Sign], ...]
+    copies: tuple[tuple[CloneInstanceView, Sign], ...]
     settings: tuple[tuple[str, str], ...]
     history: tuple[ChangeLine, ...]
 

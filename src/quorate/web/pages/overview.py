@@ -121,9 +121,9 @@ def overview(
     is_large = len(status.nodes) > MAX_NODES or len(status.groups) > MAX_GROUPS
     for group in status.groups:
         placed.setdefault(group.owner, []).append(group)
-        for copy in group.copies.nodes if group.copies is not None else ():
-            if copy.state != "offline":
-                placed.setdefault(copy.node, []).append(replace(group, state=copy.state))
+        for instance in group.copies.nodes if group.copies is not None else ():
+            if instance.state != "offline":
+                placed.setdefault(instance.node, []).append(replace(group, state=instance.state))
     risky = stranded(summary.forecast).keys()
     explained = in_trouble(summary)
     return Overview(

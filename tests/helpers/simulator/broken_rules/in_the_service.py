@@ -210,15 +210,15 @@ class ForgetsStoppingCopies(DaemonDecisions):
 
     @override
     def _assign(self, touched: set[str], busy: frozenset[purposes.Purpose]) -> set[str]:
-        view, real = self.view, self.view.copies
-        view.copies = {
+        view, real = self.view, self.view.instances
+        view.instances = {
             group: {node: copy for node, copy in copies.items() if view.assignments[copy].record.phase == "run"}
             for group, copies in real.items()
         }
         try:
             return super()._assign(touched, busy)
         finally:
-            view.copies = real
+            view.instances = real
 
 
 class IgnoresFailedStop(DaemonDecisions):

@@ -332,7 +332,7 @@ class ReplicatedDatabase:
         }
         ordered = Ordered(setting=primary.ordered) if primary.ordered is not None else None
         ordered = None if self.broken is Broken.FORGOTTEN_ORDER else ordered
-        needing_copy = {other for other, status in view.statuses_by_node().items() if status.needs_copy(record.data)}
+        needing_copy = {other for other, status in view.statuses_by_node().items() if status.needs_rebuild(record.data)}
         leaving = self.nodes.keys() - followers if self.broken is Broken.ABSENT_MEMBER_RELEASED else needing_copy
         leaving = set() if self.broken is Broken.MEMBER_NEVER_RELEASED else leaving
         policy = self.policies.of(node.number)

@@ -1,6 +1,6 @@
 """The commands `quorate cluster backup` and `quorate cluster show-snapshot`, which write, check and show backups.
 
-Every node keeps a snapshot of the cluster database (`node.tasks.local_copy`). To show it, no cluster must run.
+Every node keeps a snapshot of the cluster database (`node.tasks.store_snapshot`). To show it, no cluster must run.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from quorate.cli.terminal import print_page, say
 from quorate.model.shown_text import counted
 
 if TYPE_CHECKING:
-    from quorate.control.backup.local_copy import LocalCopyView
+    from quorate.control.backup.local_copy import SnapshotView
     from quorate.model.backup.archive import Backup, BackupManifest, BackupRequest
 
 
@@ -148,15 +148,15 @@ def show_snapshot(session: Session, path: str | None) -> None:
     Example:
       quorate cluster show-snapshot
     """
-    from quorate.control.backup.local_copy import view_copy
+    from quorate.control.backup.local_copy import view_snapshot
     from quorate.model.problems import Refused, error
     from quorate.node.config.paths import FilePaths
 
-    copy_path = Path(path) if path is not None else FilePaths.from_environment().database_copy
+    copy_path = Path(path) if path is not None else FilePaths.from_environment().store_snapshot
     if path is None and not copy_path.exists():
         raise Refused([error("copy_missing", where=str(copy_path), file=copy_path)])
     found = read_valid_backup(copy_path)[0]
-    shown = view_copy(found, _age_s(found.manifest.at, copy_path))
+    shown = view_snapshot(found, _age_s(found.manifest.at, copy_path))
     if session.as_json:
         return session.print_json(shown)
     _print_copy(shown)
@@ -174,7 +174,7 @@ def _age_s(at: str, copy_path: Path) -> float:
         raise Refused([error("copy_time_damaged", where=str(copy_path), file=copy_path, time=quoted(at))]) from problem
 
 
-def _print_copy(shown: LocalCopyView) -> None:
+def _print_copy(shown: SnapshotView) -> None:
     from quorate.model.problems import warning
     from quorate.output.page import Page, Section, Table
 

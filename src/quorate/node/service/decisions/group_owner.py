@@ -12,7 +12,7 @@ from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import Answered, CommitRequest, Outcome
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_copy
+from quorate.core.copies import is_clone_instance
 from quorate.core.failover.hanging_disk import REPORTS_S, may_reset_for
 from quorate.core.failover.maintenance import in_maintenance, maintenance_end_s
 from quorate.core.group_run import GroupRun
@@ -321,7 +321,7 @@ class GroupOwner:
         """
         known = self._view.assignments.get(group)
         spec = self._view.groups.get(group)
-        if known is None or spec is None or known.record.owner == self.node or is_copy(group):
+        if known is None or spec is None or known.record.owner == self.node or is_clone_instance(group):
             return []
         owner = self._view.authority.members.get(known.record.owner)
         suspected = owner is not None and owner.record.suspicion is not None

@@ -81,13 +81,13 @@ class Replicas:
         known = self._view.resources.get(resource)
         state = replace(state, data=state.data and identity(state.data, state.adoption))
         if known is not None and self._states.get(resource) != state:
-            if self._has_lost_new_copy(resource, state):
+            if self._needs_another_resync(resource, state):
                 del self._steps[resource]  # the same order must be sent again
             self._states[resource] = state
             self._highest[resource, state.data] = max(state.position, self._highest.get((resource, state.data), ()))
             self._view.touched.add(known.record.group)
 
-    def _has_lost_new_copy(self, resource: str, state: ReplicaState) -> bool:
+    def _needs_another_resync(self, resource: str, state: ReplicaState) -> bool:
         """Return True if a replica has finished a full resync as its last order, and already needs another."""
         before, known = self._states.get(resource), self._view.replication.get(resource)
         if before is None or known is None or not isinstance(self._steps.get(resource), Rebuild):
@@ -190,8 +190,8 @@ class Replicas:
             if now < self._patient_until and not missing.isdisjoint(self._view.authority.up()):
                 return
             statuses, policy = replica_statuses(self._view, spec.id), policy_of(self._view, spec)
-            needing_copy = {node for node, status in statuses.items() if status.needs_copy(known.record.data)}
-            match next_step(known.record, self._node, state.in_force, followers, ordered, policy, needing_copy):
+            needing_resync = {node for node, status in statuses.items() if status.needs_rebuild(known.record.data)}
+            match next_step(known.record, self._node, state.in_force, followers, ordered, policy, needing_resync):
                 case WriteRecord(record=record):
                     yield record
                 case UseSetting() as setting:

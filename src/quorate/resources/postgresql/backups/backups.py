@@ -228,7 +228,7 @@ class Backups:
         with contextlib.suppress(ResourceProblem):  # the rebuild reports any directory that is in its way
             await wait_with_progress(self._context, "deleting unfinished restores", self._restores.tidy())
 
-    async def copy(self, ask: Callable[[], Awaitable[PrimaryState | None]], *, after_adoption: bool) -> bool:
+    async def seed_replica(self, ask: Callable[[], Awaitable[PrimaryState | None]], *, after_adoption: bool) -> bool:
         """Seed the empty data directory from a backup.
 
         Return False if that is impossible. `ask` queries the primary.
@@ -237,7 +237,9 @@ class Backups:
             return False
         try:
             await self._configure()
-            restore = self._restores.as_copy(await self._record.read(), primary, only_present_timeline=after_adoption)
+            restore = self._restores.seed_replica(
+                await self._record.read(), primary, only_present_timeline=after_adoption
+            )
             position = await wait_with_progress(self._context, "restoring a backup", restore)
             if not (await ask() or primary).can_continue(position):
                 raise ResourceFailed("the primary cannot continue the archive")

@@ -23,7 +23,7 @@ class Choice(LocalValue, kw_only=True):
     backup: Backup
     history: History
     is_previous_database: bool
-    is_copy: bool
+    is_foreign: bool
     """True if the backup belongs to another resource, as in a rehearsal."""
     warnings: tuple[str, ...]
 
@@ -50,8 +50,8 @@ async def choose(repository: Repository, record: BackupRecord, request: Database
         if history.contains(backup):
             (detailed,) = (await repository.catalog(backup.shown.name)).backups
             ignored = newest if newest > history.timeline and not target.timeline else 0
-            warnings, is_copy = [*_warnings(record, writer, ignored)], is_reader(record, writer)
-            if is_copy and repository.settings.given.get(NO_SUBSCRIPTIONS) != "0":
+            warnings, is_foreign = [*_warnings(record, writer, ignored)], is_reader(record, writer)
+            if is_foreign and repository.settings.given.get(NO_SUBSCRIPTIONS) != "0":
                 warnings.append(
                     "if the original has subscriptions, this instance can take their rows; for a rehearsal, first add "
                     f"{NO_SUBSCRIPTIONS}=0 to its settings"
@@ -66,7 +66,7 @@ async def choose(repository: Repository, record: BackupRecord, request: Database
             if backup.has_damaged_pages:
                 warnings.append(f"backup {backup.shown.name} has damaged pages; --backup chooses an older one")
             return Choice(
-                is_copy=is_copy,
+                is_foreign=is_foreign,
                 backup=detailed,
                 history=history,
                 is_previous_database=database != catalog.databases[-1],

@@ -124,7 +124,7 @@ class OtherData:
 
     async def give_up(self, settings: Settings) -> None:
         """Mark the data as an incomplete copy without a version, which forces a new base backup."""
-        await self._directories.begin_copy(settings)
+        await self._directories.mark_incomplete(settings)
         await self._server.run("/bin/rm", "-f", f"{settings.data_folder}/PG_VERSION")
 
 

@@ -73,7 +73,7 @@ class Recovery:
     def __init__(self, repository: Repository, settings: Settings, programs: Path, backup: Backup) -> None:
         self._repository, self._settings, self._programs, self._backup = repository, settings, programs, backup
 
-    async def copy_files(self, tablespaces: Mapping[int, str]) -> None:
+    async def restore_files(self, tablespaces: Mapping[int, str]) -> None:
         """Restore the backup's files. `tablespaces` remaps its tablespaces to other directories."""
         settings = self._settings
         words = [f"--set={self._backup.shown.name}", f"--pg1-path={settings.data_folder}", "--type=none", "--no-delta"]

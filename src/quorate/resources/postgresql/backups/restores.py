@@ -66,7 +66,7 @@ class Restores:
         )
         await self._other.on_disk(lambda: _require_tablespaces(settings.data_folder, backup, own))
         for directory in (
-            request.other_folders if choice.is_copy else ()
+            request.other_folders if choice.is_foreign else ()
         ):  # the original may have a replica on this node
             if await self._other.on_disk(partial(identity_in, directory)) == backup.database.data:
                 await self._other.on_disk(partial(_require_tablespaces, directory, backup, other))
@@ -91,7 +91,11 @@ class Restores:
                 with contextlib.suppress(ResourceProblem):
                     await self._drop_unfinished(settings)
                 raise
-            await (self._drop_unfinished(settings) if request.action == "verify" else self._directories.end_copy(there))
+            await (
+                self._drop_unfinished(settings)
+                if request.action == "verify"
+                else self._directories.mark_complete(there)
+            )
             return choice, found
 
     async def tidy(self) -> None:
@@ -121,9 +125,9 @@ class Restores:
         recovery = await self._recovery(there, backup)
         if await self._other.on_disk(Path(there.data_folder).exists):
             raise ResourceFailed(f"{there.data_folder} exists already")
-        await self._directories.begin_copy(there, tablespaces.values())
+        await self._directories.mark_incomplete(there, tablespaces.values())
         say(f"restoring backup {backup.shown.name}")
-        await recovery.copy_files(tablespaces)
+        await recovery.restore_files(tablespaces)
         say("applying the archive")
         must_reach = 0 if choice.is_previous_database else request.must_reach or 0
         done = await recovery.apply_log(request.target, choice.history, must_reach)
@@ -149,7 +153,7 @@ class Restores:
         if end.exit_code != 0:
             raise ResourceFailed(f"{directory} cannot be written: {end.text}")
 
-    async def as_copy(
+    async def seed_replica(
         self, record: BackupRecord, primary: PrimaryState, *, only_present_timeline: bool
     ) -> ReplicaPosition:
         """Restore a primary's newest backup into the empty data directory. Return the position that was reached."""
@@ -162,7 +166,7 @@ class Restores:
         if not fitting:
             raise ResourceFailed("the repository has no backup of the primary's data yet")
         recovery = await self._recovery(self._repository.settings, fitting[-1])
-        await recovery.copy_files({})
+        await recovery.restore_files({})
         done = await recovery.apply_log(RestoreTarget(), history)
         return ReplicaPosition(primary.data, (done.timeline, done.end))
 
@@ -178,12 +182,12 @@ class Restores:
             # WAL replay may have linked a tablespace that another data directory uses.
             directories = [
                 directory
-                for directory in await self._directories.begin_copy(there)
+                for directory in await self._directories.mark_incomplete(there)
                 if directory.endswith(RESTORED + job)
             ]
             await self._repository.shell(EMPTY, *directories, timeout_ms=LONG_TIMEOUT_MS)
             await self._other.on_disk(partial(_remove_empty, directories))
-            await self._directories.end_copy(there)
+            await self._directories.mark_complete(there)
 
 
 def _unfinished(settings: Settings) -> list[str]:
