@@ -58,7 +58,7 @@ class Lowest:
 class Measurements(MutableState):
     """This node's metrics since its daemon started."""
 
-    database: dict[str, Durations] = field(default_factory=lambda: {"read": Durations(), "write": Durations()})
+    store_latency: dict[str, Durations] = field(default_factory=lambda: {"read": Durations(), "write": Durations()})
     """Latency of cluster database requests."""
     failovers: dict[IncidentCause, int] = field(default_factory=lambda: dict.fromkeys(get_args(IncidentCause), 0))
     """The number of groups that failed over, in the incidents that this node has recorded."""

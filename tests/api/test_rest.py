@@ -43,7 +43,7 @@ async def test_node_that_has_not_read_the_database_answers_503_instead_of_empty_
     rest.world.view = ClusterView()
     async with rest.local() as http:
         for route in ROUTES:
-            if route.needs_database:
+            if route.needs_store:
                 answer = await http.get(route.path.replace("{name}", "1"))
                 assert (answer.status_code, codes(answer)) == (503, {"cluster_not_formed"}), route.path
         assert (await http.get("/v1/me")).status_code == 200

@@ -64,7 +64,7 @@ async def test_keys_get_the_prefix_of_the_cluster_only_in_the_database(
 
 
 async def test_only_answered_requests_are_measured(memory: MemoryStore) -> None:
-    measured = Measurements().database
+    measured = Measurements().store_latency
     store = PrefixedStore(memory.client(), "/quorate/c1/", measured)
     await store.commit([], [Put("a", b"1")])
     await store.read(keys=["a"])

@@ -131,7 +131,7 @@ def _make_endpoint(
         if is_preview or route.role is Role.VIEWER:
             departure.allow()
         check_query(request.query_params, route.query)
-        if route.needs_database and context.view.cluster is None:
+        if route.needs_store and context.view.cluster is None:
             raise not_formed(context)  # an empty response would mean that the cluster has no objects
         text_width = _text_width(context, route, request)
         data = await _receive_body(request, route.body_limit(caller.role))

@@ -130,7 +130,7 @@ class Route(LocalValue, dict=True):
         return self.method != "GET"
 
     @property
-    def needs_database(self) -> bool:
+    def needs_store(self) -> bool:
         """Return True if the response needs data from the cluster database."""
         return not self.changes and self.path not in {"/v1/me", "/v1/keys"}
 

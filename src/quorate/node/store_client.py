@@ -44,7 +44,7 @@ class PrefixedStore:
     def __init__(self, store: Store, prefix: str, durations: Mapping[str, Durations] | None = None) -> None:
         self._store = store
         self._prefix = prefix
-        self._durations = durations if durations is not None else Measurements().database
+        self._durations = durations if durations is not None else Measurements().store_latency
 
     async def read(self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0) -> Snapshot:
         """Read keys and prefixes of the cluster, as `Store.read` describes."""

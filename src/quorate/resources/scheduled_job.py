@@ -237,7 +237,7 @@ class ScheduledJob(ResourceType):
             try:
                 stored = await self.context.stored_values.read(key)
             except NotStored as problem:
-                await self._wait_for_database(problem)
+                await self._wait_for_store(problem)
                 continue
             try:
                 history = decode(stored, JobRuns, key) if stored is not None else None
@@ -255,11 +255,11 @@ class ScheduledJob(ResourceType):
             try:
                 await self.context.stored_values.write(key_of(self.context.resource_id), encode(runs))
             except NotStored as problem:
-                await self._wait_for_database(problem)
+                await self._wait_for_store(problem)
             else:
                 return
 
-    async def _wait_for_database(self, problem: NotStored) -> None:
+    async def _wait_for_store(self, problem: NotStored) -> None:
         self.context.log(f"the job waits for the cluster database: {problem}", level="warning")
         await asyncio.sleep(RETRY_S)
 

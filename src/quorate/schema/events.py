@@ -19,7 +19,7 @@ class Event(Value, frozen=True, kw_only=True):
     data: dict[str, str | int] = {}
 
 
-class DatabaseChange(Value, frozen=True, kw_only=True):
+class StoreChange(Value, frozen=True, kw_only=True):
     """A notification that the cluster database has changed up to a revision, and which groups are affected."""
 
     generation: int

@@ -14,7 +14,7 @@ from urllib.parse import quote
 
 from quorate.model.base import replace
 from quorate.runtime.tasks import start_task
-from quorate.schema.events import DatabaseChange
+from quorate.schema.events import StoreChange
 from quorate.schema.objects import ClusterStatus, GroupView, WhoAmI
 from quorate.web.budgets import Budgets
 from quorate.web.service import DaemonClient, NotDone
@@ -44,7 +44,7 @@ class ClusterNow:
         """The position of the last change that affected more than groups."""
         self._updating: asyncio.Task[None] | None = None
 
-    def note(self, change: DatabaseChange | None) -> float:
+    def note(self, change: StoreChange | None) -> float:
         """Record a change event. Return the seconds until pages can fetch the new state."""
         if change is None:
             self.told = (0, 0)

@@ -14,7 +14,7 @@ from typing import Final
 
 from quorate.output.cluster_summary import LATE_S
 from quorate.runtime.tasks import start_supervised
-from quorate.schema.events import DatabaseChange
+from quorate.schema.events import StoreChange
 from quorate.schema.objects import WhoAmI
 from quorate.web.service import DaemonClient, NotDone
 
@@ -25,7 +25,7 @@ AGE_PERIOD_S: Final = 2.0
 PAUSE_S: Final = 1.0
 """Delay before reconnecting to the daemon's event stream."""
 
-Note = Callable[[DatabaseChange | None], float]
+Note = Callable[[StoreChange | None], float]
 """Takes a store change, or None if changes may have been missed. Returns the seconds until pages can fetch the new
 state."""
 

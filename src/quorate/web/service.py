@@ -19,7 +19,7 @@ from quorate.runtime.http_requests import HttpRequest, NoAnswer
 from quorate.schema.alerts import AlertTest
 from quorate.schema.can_run import CanRunAnswer, question_about
 from quorate.schema.changes import ChangeResponse
-from quorate.schema.events import DatabaseChange
+from quorate.schema.events import StoreChange
 from quorate.schema.history import PastChanges
 from quorate.schema.problems import ProblemDocument
 from quorate.schema.resources import NewResource
@@ -93,7 +93,7 @@ class DaemonClient:
         answer = await self._send(session, "POST", "/v1/tokens", body=encode(TokenRequest()), changes=True)
         return decode(answer, NewToken, "answer")
 
-    async def changes(self, session: str) -> AsyncIterator[DatabaseChange | None]:
+    async def changes(self, session: str) -> AsyncIterator[StoreChange | None]:
         """Yield None once connected, then each store change. Raises NotDone."""
         headers = {"authorization": f"Bearer {session}"}
         url = f"{DAEMON_URL}/v1/events?changes=true"
@@ -105,7 +105,7 @@ class DaemonClient:
                 yield None
                 async for line in answer.aiter_lines():
                     if line.startswith("data:"):
-                        yield decode(line.removeprefix("data:").encode(), DatabaseChange, "event")
+                        yield decode(line.removeprefix("data:").encode(), StoreChange, "event")
         except NoAnswer as problem:
             raise NotDone(503, (error("service_silent", problem=problem),)) from problem
 

@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 from real_nodes.one_node import Node
 
-from quorate.adapters.process.capabilities import NEVER_NEEDED, NOT_FOR_THE_DATABASE
+from quorate.adapters.process.capabilities import DROPPED_FOR_ETCD, NEVER_NEEDED
 from quorate.node.config.paths import ROOT_ENVIRONMENT
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
@@ -68,7 +68,7 @@ def test_database_process_can_use_low_ports_but_has_no_other_capability(node: No
     etcd = node.process("etcd")
     everything = capabilities(os.getpid(), "CapBnd")
     for kind in ("CapBnd", "CapPrm", "CapEff"):
-        assert capabilities(etcd, kind) == everything - NOT_FOR_THE_DATABASE
+        assert capabilities(etcd, kind) == everything - DROPPED_FOR_ETCD
     assert status(etcd)["NoNewPrivs"] == "1"
 
 

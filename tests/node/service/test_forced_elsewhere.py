@@ -16,7 +16,7 @@ from quorate.model.base import encode, replace
 from quorate.model.membership import CoordinatorRecord
 from quorate.model.nodes import NodeSpec
 from quorate.model.records import Put
-from quorate.node.service.forced_elsewhere import abandon_replaced_database, replaced_node_problems
+from quorate.node.service.forced_elsewhere import abandon_replaced_store, replaced_node_problems
 from quorate.node.service.peers import PeerEndpoints
 from quorate.node.service.replication import SCHEMA, Watcher
 from quorate.ports.store import StoreUnavailable
@@ -42,15 +42,15 @@ def endpoints(context: GivenContext) -> list[str]:
 @pytest.mark.parametrize(("own", "heard"), [(7, EARLIER), (EARLIER, LATER), (LATER, forced_epoch(LATER, 0.0))])
 def test_last_voter_stops_its_member_and_asks_only_the_forced_node(own: int, heard: int) -> None:
     context = last_voter(own, heard)
-    assert abandon_replaced_database(context)
+    assert abandon_replaced_store(context)
     assert EndProcess("etcd") in context.sent
     assert endpoints(context) == [NODES[1].client_url]
-    assert not abandon_replaced_database(context), "the next service goes on"
+    assert not abandon_replaced_store(context), "the next service goes on"
 
 
 @pytest.mark.parametrize(("own", "heard"), [(7, 9000), (0, LATER), (LATER, EARLIER), (LATER, LATER + 5)])
 def test_node_keeps_its_member_without_proof_of_a_later_forced_quorum(own: int, heard: int) -> None:
-    assert not abandon_replaced_database(last_voter(own, heard))
+    assert not abandon_replaced_store(last_voter(own, heard))
 
 
 def test_forced_node_does_not_ask_the_member_of_a_lost_node() -> None:

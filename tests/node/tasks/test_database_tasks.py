@@ -266,16 +266,16 @@ async def test_local_copy_that_is_newer_than_the_database_is_kept_and_reported(
     keeper = copies(world, tmp_path)
     await keeper.check()
     kept = path.parent / f"copy-r{later.generation}.{later.revision}.tar"
-    assert keeper.older_database is not None
-    assert (keeper.older_database.code, str(kept) in keeper.older_database.remedy) == ("database_went_back", True)
+    assert keeper.rollback_problem is not None
+    assert (keeper.rollback_problem.code, str(kept) in keeper.rollback_problem.remedy) == ("database_went_back", True)
     assert read_archive(kept.read_bytes(), "it").manifest == later
     assert read_archive(path.read_bytes(), "it").manifest.revision == previous.manifest.revision
     again = copies(world, tmp_path)
     await again.check()
-    assert again.older_database is not None, "it is told until somebody has settled it"
+    assert again.rollback_problem is not None, "it is told until somebody has settled it"
     kept.unlink()
     await again.check()
-    assert again.older_database is None
+    assert again.rollback_problem is None
 
 
 async def test_local_copy_is_kept_if_the_database_continued_from_older_data(
@@ -296,8 +296,8 @@ async def test_local_copy_is_kept_if_the_database_continued_from_older_data(
     keeper = copies(world, tmp_path)
     assert await keeper.is_ahead(), "so the member of this node does not start"
     await keeper.check()
-    assert keeper.older_database is not None
-    assert keeper.older_database.code == "database_went_back"
+    assert keeper.rollback_problem is not None
+    assert keeper.rollback_problem.code == "database_went_back"
     assert not await keeper.is_ahead(), "the new copy is of the present database"
 
 
@@ -312,7 +312,7 @@ async def test_local_copy_of_another_cluster_or_generation_is_not_compared(
     path.write_bytes(write_archive(foreign, entry_lines(previous.entries)))
     keeper = copies(world, tmp_path)
     await keeper.check()
-    assert keeper.older_database is None
+    assert keeper.rollback_problem is None
     assert not list(path.parent.glob("copy-*"))
 
 

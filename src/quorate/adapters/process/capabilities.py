@@ -31,5 +31,5 @@ NEVER_NEEDED: Final = frozenset(
 
 They keep SYS_PTRACE, to read the executable and the working directory of other processes (decision 0298).
 """
-NOT_FOR_THE_DATABASE: Final = frozenset(range(64)) - {_NET_BIND_SERVICE}
+DROPPED_FOR_ETCD: Final = frozenset(range(64)) - {_NET_BIND_SERVICE}
 """Capabilities dropped for etcd. It keeps only NET_BIND_SERVICE, because node.toml may set ports below 1024."""

@@ -9,7 +9,7 @@ from typing import Final
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.resources.copies import stored_id
-from quorate.schema.events import DatabaseChange
+from quorate.schema.events import StoreChange
 
 CHANGES_KEPT: Final = 200
 _WITHOUT_EFFECT: Final = (keys.AUDIT, keys.PAST, keys.NAME, keys.SESSION, keys.SIGN_IN_LINK, keys.PLANNED_MOVES)
@@ -20,8 +20,8 @@ class ChangedGroups:
     """Tracks which groups the recent changes in the store affected."""
 
     def __init__(self) -> None:
-        self._last = DatabaseChange(generation=0, revision=0, others=True)
-        self._kept: deque[tuple[int, DatabaseChange]] = deque(maxlen=CHANGES_KEPT)
+        self._last = StoreChange(generation=0, revision=0, others=True)
+        self._kept: deque[tuple[int, StoreChange]] = deque(maxlen=CHANGES_KEPT)
 
     def note(self, number: int, view: ClusterView, changed: Iterable[str] | None) -> None:
         """Record change `number`. `changed` contains the changed keys, or is None if any may have changed."""
@@ -35,16 +35,16 @@ class ChangedGroups:
             else:
                 groups.add(known.record.name)
         position = view.position
-        self._last = DatabaseChange(
+        self._last = StoreChange(
             generation=position.generation, revision=position.revision, groups=tuple(sorted(groups)), others=others
         )
         self._kept.append((number, self._last))
 
-    def since(self, number: int) -> DatabaseChange:
+    def since(self, number: int) -> StoreChange:
         """Return all changes after change `number`, merged into one."""
         found = [change for at, change in self._kept if at > number]
         is_complete = len(self._kept) < CHANGES_KEPT or self._kept[0][0] <= number + 1
-        return DatabaseChange(
+        return StoreChange(
             generation=self._last.generation,
             revision=self._last.revision,
             groups=tuple(sorted({group for change in found for group in change.groups})),

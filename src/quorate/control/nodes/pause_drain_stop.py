@@ -17,7 +17,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.membership.versions import software_of
 from quorate.core.placement.state import node_obstacle
-from quorate.core.quorum.outlook import keeps_quorum_without, renews_without_database, voters_left_after
+from quorate.core.quorum.outlook import keeps_quorum_without, renews_without_store, voters_left_after
 from quorate.core.quorum.vote_of_stopping_node import must_give_up_vote
 from quorate.core.quorum.votes import majority_of
 from quorate.core.reasons import in_words
@@ -203,7 +203,7 @@ def _vote_loss_warnings(view: ClusterView, node: NodeSpec) -> tuple[Problem, ...
     if must_give_up_vote(view, node.node):
         return (warning("no_spare_vote_after_stop", where="node", node=node.name),)
     name, others = node.name, view.authority.up().keys() - {node.node}
-    if not renews_without_database(view, others):
+    if not renews_without_store(view, others):
         return (
             warning(
                 "stop_ends_all_groups", where="node", node=name, up=len(left), voters=len(voters), majority=majority

@@ -81,7 +81,7 @@ def _counters(context: Context) -> Iterator[Metric]:
         "quorate_database_request_duration_seconds",
         "How long the cluster database took to respond to this node.",
         "operation",
-        known.database,
+        known.store_latency,
     )
     yield _histogram(
         "quorate_takeover_phase_duration_seconds",

@@ -20,7 +20,7 @@ from quorate.core.quorum.outlook import (
     QuorumStatus,
     keeps_quorum_without,
     quorum_status,
-    renews_without_database,
+    renews_without_store,
     storage_problem,
     voter_name,
 )
@@ -115,7 +115,7 @@ def _votes_in_words(view: ClusterView, now: QuorumStatus) -> tuple[str, ...]:
     else:
         found.append("The cluster does not survive the loss of another voter.")
     storage = names.get(QUORUM_VOTER, "")
-    if storage in needed and renews_without_database(view, view.authority.up()):
+    if storage in needed and renews_without_store(view, view.authority.up()):
         needed.remove(storage)
         found.append(f"If the {storage} is lost, the groups keep running, but the cluster cannot be changed.")
     if needed:

@@ -16,7 +16,7 @@ ALONE_LEASE_S: Final = 5.0
 """The minimum lease of a node that is alone. On a busy machine, a restart of etcd has taken 3.8 s."""
 
 
-def depends_on_database(view: AuthorityView) -> bool:
+def depends_on_store(view: AuthorityView) -> bool:
     """Return True if acknowledgements (rule 4) cannot keep the leases alive while etcd restarts."""
     up = view.up()
     return len(up) == 1 or not view.shuts_store_out(up)
@@ -32,7 +32,7 @@ class LeaseAlone:
 
     def wanted(self, context: StepContext, usual: LeaseTimes) -> LeaseTimes:
         """Return the `usual` times, or a longer lease if only the store can renew it."""
-        if self._stays_alone(context) or (self.members_restart and depends_on_database(context.view)):
+        if self._stays_alone(context) or (self.members_restart and depends_on_store(context.view)):
             return usual.longest(LeaseTimes(ALONE_LEASE_S, usual.ending_s))
         return usual
 

@@ -16,7 +16,7 @@ from quorate.core.fencing.available_proof import has_automatic_proof
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.forecast.replicas import groups_losing_required_replicas
 from quorate.core.forecast.simulate import ForecastStep, Prediction, StepKind, UsualCourse, predict
-from quorate.core.quorum.outlook import further_losses_after, keeps_quorum_without, renews_without_database
+from quorate.core.quorum.outlook import further_losses_after, keeps_quorum_without, renews_without_store
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.membership import CoordinatorRecord, Proof
@@ -62,7 +62,7 @@ def loss_of(
     leads = keeps and bool(changed_copy.authority.up())
     # The coordinator cannot declare the lost nodes down without a majority, so it still needs their acknowledgements.
     leases_end = not keeps and not (
-        view.authority.up().keys().isdisjoint(lost_voters) and renews_without_database(view, view.authority.up())
+        view.authority.up().keys().isdisjoint(lost_voters) and renews_without_store(view, view.authority.up())
     )
     commits_wait = groups_losing_required_replicas(view, changed_copy)
     found = predict(view, changed_copy, decision_time, leads=leads, leases_end=leases_end, usual=usual)

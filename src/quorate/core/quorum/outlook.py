@@ -139,7 +139,7 @@ def voters_left_after(view: ClusterView, lost: Iterable[int]) -> frozenset[int]:
     return frozenset(left)
 
 
-def renews_without_database(view: ClusterView, up: Collection[int]) -> bool:
+def renews_without_store(view: ClusterView, up: Collection[int]) -> bool:
     """Return True if the nodes in `up` can renew their leases although the store commits nothing (rule 4).
 
     `up` must be all nodes that are recorded as up, because the coordinator needs the acknowledgements of all of them.

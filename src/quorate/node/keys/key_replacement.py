@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Final
 
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.authority.lease_alone import ALONE_LEASE_S, depends_on_database
+from quorate.core.authority.lease_alone import ALONE_LEASE_S, depends_on_store
 from quorate.core.key_replacement import (
     KeysContradict,
     age,
@@ -194,7 +194,7 @@ class KeyReplacementTask:
     def _lease_outlasts_restart(self) -> bool:
         """Return False until the longer lease is in force, if this node needs one. The store grants it immediately."""
         report = self._context.report
-        if report is None or not depends_on_database(self._view.authority):
+        if report is None or not depends_on_store(self._view.authority):
             return True
         return report.lease_until - report.now > ALONE_LEASE_S / 2
 

@@ -59,7 +59,7 @@ class ProcessRights:
                     raise OSError("mounts are private on this machine")
                 self._see_only((self._keys,), self._data[child.name], _paths_in(child.argv))
             with _collect_refusals(refused, "it keeps the capabilities of its user"):
-                _forbid(capabilities.NOT_FOR_THE_DATABASE)
+                _forbid(capabilities.DROPPED_FOR_ETCD)
             kernel.forbid_new_privileges()
         elif child.name == "console":
             self._confine_console()

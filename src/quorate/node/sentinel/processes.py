@@ -52,7 +52,7 @@ A resource type's code can make its host ignore signals."""
 
 USUAL_TIMER_SLACK_US: Final = 50
 """The timer slack of an ordinary process. Children of a real-time process would otherwise have none."""
-DATABASE_TIMER_SLACK_US: Final = 1000
+ETCD_TIMER_SLACK_US: Final = 1000
 """The timer slack of etcd. Without it, a thread of a busy etcd wakes every 20 microseconds (decision 0205)."""
 
 
@@ -303,7 +303,7 @@ class Children:
                 if self.groups is not None:
                     join_group(self.groups.hosts if child.name.startswith(HOST_PREFIX) else self.groups.tools)
             with contextlib.suppress(OSError):  # without it, the process merely uses more CPU time
-                kernel.set_timer_slack(DATABASE_TIMER_SLACK_US if child.name == "etcd" else USUAL_TIMER_SLACK_US)
+                kernel.set_timer_slack(ETCD_TIMER_SLACK_US if child.name == "etcd" else USUAL_TIMER_SLACK_US)
             self._confine(child)
             end_with_parent(parent)  # the kernel clears the parent-death signal when the user changes
             os.execve(child.argv[0], list(child.argv), self._environment(child.name))  # noqa: S606

@@ -129,7 +129,7 @@ class BackgroundTasks:
             self.member_age,
             self.ports,
             peers.use_endpoints,
-            lambda: self.store_snapshot.older_database,
+            lambda: self.store_snapshot.rollback_problem,
             full_disks=lambda: self.disk_space.full,
         )
         self.peer_reachability = PeerReachabilityTask(context)

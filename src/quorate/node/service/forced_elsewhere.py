@@ -9,7 +9,7 @@ from quorate.node.context import NodeContext
 from quorate.wire.sentinel_channel import EndProcess, MemberProgress
 
 
-def abandon_replaced_database(context: NodeContext) -> bool:
+def abandon_replaced_store(context: NodeContext) -> bool:
     """Stop all resources and etcd if a node on a newer timeline is heard. Return True if the daemon must exit.
 
     The etcd member cannot detect that itself: with the only vote, it never contacts another member.

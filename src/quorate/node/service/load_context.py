@@ -66,7 +66,7 @@ def load_context(file_paths: FilePaths) -> NodeContext:
         membership,
         ClusterView(),
         etcd_client,
-        PrefixedStore(etcd, key_prefix(identity.cluster_id), measurements.database),
+        PrefixedStore(etcd, key_prefix(identity.cluster_id), measurements.store_latency),
         measurements=measurements,
         prevents_quorum=prevents_quorum,
     )

@@ -47,7 +47,7 @@ class NodeProblems(LocalValue):
             self._clock() if silence is not None else None,
             silence,
             self._quorum_storage() if silence is not None else None,
-            None if reported and reported.lost_changes else background.store_snapshot.older_database,
+            None if reported and reported.lost_changes else background.store_snapshot.rollback_problem,
             background.store_snapshot.problem,
             waits,
             self.light.problem(),

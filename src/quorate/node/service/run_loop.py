@@ -26,7 +26,7 @@ from quorate.node.service.decisions.outputs import (
     Settled,
     StoreRequest,
 )
-from quorate.node.service.forced_elsewhere import abandon_replaced_database
+from quorate.node.service.forced_elsewhere import abandon_replaced_store
 from quorate.node.service.hosts import HostConnections
 from quorate.node.store_client import carry_out
 from quorate.node.tasks.checkpoints import CheckpointTask
@@ -144,7 +144,7 @@ class RunLoop:
         if self._tasks is None or self._stepping:
             return
         context = self._context
-        is_replaced = abandon_replaced_database(context) or is_abandoned(context.view.authority.epoch, context.heard())
+        is_replaced = abandon_replaced_store(context) or is_abandoned(context.view.authority.epoch, context.heard())
         if is_replaced and not self._restarts:
             log.retry("replication", detail="quorum was forced on another node; a new daemon reads its data")
             self._restarts = True

@@ -52,7 +52,7 @@ class StoreSnapshotTask:
         """Why the last snapshot could not be written, or None."""
         self._pack = pack
         self._copied_revision = 0
-        self.older_database: Problem | None = None
+        self.rollback_problem: Problem | None = None
         """The problem that the store lacks changes that this node had read. None if it lacks none, or if that is
         unknown."""
         self._archived: tuple[Path, BackupManifest] | None = None
@@ -113,7 +113,7 @@ class StoreSnapshotTask:
         self._compared = True
         if self._archived is not None:
             (file, previous), name = self._archived, self._context.identity.name
-            self.older_database = error(
+            self.rollback_problem = error(
                 "database_went_back",
                 where=f"node.{name}",
                 node=name,
@@ -121,14 +121,14 @@ class StoreSnapshotTask:
                 revision=previous.revision,
                 file=file,
             )
-            log.warning("copy", detail=self.older_database.what)
+            log.warning("copy", detail=self.rollback_problem.what)
 
     async def _check_archived(self) -> None:
         """Clear the problem of lost changes if an operator has removed the snapshot that was kept as evidence."""
         if self._archived is not None:
             with contextlib.suppress(DiskNotResponding, OSError):
                 if not await self._disk.run(self._archived[0].exists):
-                    self._archived = self.older_database = None
+                    self._archived = self.rollback_problem = None
 
 
 def _archive_newer_snapshot(path: Path, now: Snapshot, cluster_id: str) -> tuple[Path, BackupManifest] | None:

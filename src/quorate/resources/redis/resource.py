@@ -97,7 +97,7 @@ class Redis(ReplicatedType):
             await self._start()
         own = await self._server.state()
         if own is not None and own.data != await self._data_of(primary):
-            await self._keep_other_database()
+            await self._refuse_overwrite()
         await self._follow(primary)
         detail = f"copying the data of the primary, from port {self._server.settings.tls_port} of {primary.node}"
         await wait_with_progress(self.context, detail, self._wait_for_sync())
@@ -112,7 +112,7 @@ class Redis(ReplicatedType):
             raise ResourceFailed("the primary does not say which data it has")
         return state.data
 
-    async def _keep_other_database(self) -> NoReturn:
+    async def _refuse_overwrite(self) -> NoReturn:
         """Stop the server and raise, because Redis would silently overwrite its data with the primary's."""
         await self.offline()
         raise another_database(self._server.settings.data_folder)
@@ -156,7 +156,7 @@ class Redis(ReplicatedType):
         await self._server.end_script()
         is_unknown = self._followed is None and NO_STATE in self._server.refusal
         if is_unknown and "keys=" in await self._send("INFO", "keyspace"):
-            await self._keep_other_database()
+            await self._refuse_overwrite()
         await self._send_primary(primary)
         self._followed, self._connected_s = primary, running_time_s()
 
