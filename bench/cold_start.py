@@ -65,7 +65,7 @@ def joins(scenario: Scenario, runs: int) -> list[float]:
 
 
 def _state(scenario: Scenario, name: str) -> str:
-    nodes = scenario.ask("node", "list")["nodes"]
+    nodes = scenario.cli_json("node", "list")["nodes"]
     assert isinstance(nodes, list)
     return next((str(node["state"]) for node in nodes if node["name"] == name), "")
 

@@ -82,7 +82,7 @@ def measure_quorate(scenario: Scenario, runs: int) -> None:
     cli("add", "proxy", *program, "--instances", "all", "--address", f"{ADDRESS}/24")
 
     def owner() -> str:
-        return str(scenario.ask("group", "show", "proxy-address")["owner"])
+        return str(scenario.cli_json("group", "show", "proxy-address")["owner"])
 
     failures, losses = [], []
     for _ in range(runs):

@@ -104,7 +104,7 @@ def disk_ms(kind: str, how: str) -> float:
 
 async def mounted(device: str, point: str, kind: str) -> HostedMounts:
     """Mount a file system as a resource host does."""
-    mounts = HostedMounts("bench", HandlesClient("bench", None), lambda: True, lambda _: None, TrialCluster({}).answer)
+    mounts = HostedMounts("bench", HandlesClient("bench", None), lambda: True, lambda _: None, TrialCluster({}).handle)
     await mounts.mount(device, point, kind, "")
     return mounts
 

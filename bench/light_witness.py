@@ -26,7 +26,7 @@ LAB = "bench-light"
 def settled(scenario: Scenario) -> bool:
     """Return True if either node may go on alone."""
     try:
-        shown = scenario.ask("quorum", "show")
+        shown = scenario.cli_json("quorum", "show")
     except LabError:
         return False
     return bool(shown["settled"]) and shown["further_losses"] == 1

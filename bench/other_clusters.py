@@ -81,7 +81,7 @@ def first_answer_ms(scenario: Scenario, silence_s: float) -> float:
     """Silence all networks for this time. Return the time from their return until the web server answers."""
 
     def answers() -> list[float]:
-        return [one.answered_ms for one in outages.read(scenario.record_path) if one.ok and one.answered_ms > back_ms]
+        return [one.completed_ms for one in outages.read(scenario.record_path) if one.ok and one.completed_ms > back_ms]
 
     scenario.record_path.unlink(missing_ok=True)
     with probing(scenario.lab, TARGET, scenario.record_path):

@@ -117,7 +117,7 @@ class Soak:
         self.scenario.bring_up()
         self.scenario.allow_repeated_failures()
         self.scenario.make_group(failback=False)  # a failback would interrupt the service on purpose
-        bound_s = self.scenario.ask("status")["takeover_bound_s"]
+        bound_s = self.scenario.cli_json("status")["takeover_bound_s"]
         assert isinstance(bound_s, float)
         self.bound_ms = bound_s * 1000
         self.hang_ms = PROFILES[profile].hang_limit_s * 1000
@@ -129,8 +129,8 @@ class Soak:
             for machine in self.lab.plan.node_machines:
                 if "sentinel" not in backends.processes_by_role(self.lab.backend.processes(machine)):
                     self.lab.recipe(lambda _: None, PROGRAM).run(machine)
-            status = self.scenario.ask("status")
-            group = self.scenario.ask("group", "show", GROUP)
+            status = self.scenario.cli_json("status")
+            group = self.scenario.cli_json("group", "show", GROUP)
         except LabError:
             return False
         store, nodes = status["store"], status["nodes"]
@@ -144,11 +144,11 @@ class Soak:
         self.scenario.until("the cluster is whole", self.is_whole, BACK_TIMEOUT_S)
         names = [machine.name for machine in self.lab.plan.node_machines]
         if len(names) == 2:
-            holder = str(self.scenario.ask("quorum", "show")["holder"])
+            holder = str(self.scenario.cli_json("quorum", "show")["holder"])
             if self.scenario.owner().name != holder:
                 self.scenario.cli(1, "group", "move", GROUP, "--to", holder, "--wait")
             return {"owner": holder}
-        coordinator = str(self.scenario.ask("status")["coordinator"])
+        coordinator = str(self.scenario.cli_json("status")["coordinator"])
         if self.scenario.owner().name == coordinator:
             other = next(name for name in names if name != coordinator)
             self.scenario.cli(1, "group", "move", GROUP, "--to", other, "--wait")

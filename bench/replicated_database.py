@@ -210,7 +210,7 @@ class Quorate(Database):
 
     @override
     def _owner(self) -> str:
-        return str(self._scenario.ask("group", "show", "db")["owner"])
+        return str(self._scenario.cli_json("group", "show", "db")["owner"])
 
     @override
     def _forget_failures(self) -> None:

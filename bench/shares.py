@@ -139,7 +139,7 @@ def main() -> None:
     scenario = Scenario(Lab.make(LAB, 2, options.profile, namespaces=True, quorum="directory"), lambda _: None)
     try:
         set_up(scenario, options.grace_s)
-        owner = str(scenario.ask("group", "show", GROUP)["owner"])
+        owner = str(scenario.cli_json("group", "show", GROUP)["owner"])
         server_ms = float(run(scenario, owner, sys.executable, "-c", SERVER_START))
         moves = [move(scenario, directory / "client.jsonl") for _ in range(options.runs)]
     finally:

@@ -41,7 +41,7 @@ def until_whole(scenario: Scenario) -> dict[str, Any]:
     nodes, status = len(scenario.lab.plan.node_machines), dict[str, Any]()
 
     def is_whole() -> bool:
-        status.update(scenario.ask("status"))
+        status.update(scenario.cli_json("status"))
         has_votes = len(status["store"]["voters_up"]) == min(MAX_VOTERS, max(3, nodes - 1))
         return has_votes and all(node["state"] == "up" for node in status["nodes"])
 
@@ -88,7 +88,7 @@ def power_loss(scenario: Scenario, turn: int) -> tuple[float, list[str]]:
 def has_default_profile(scenario: Scenario) -> bool:
     """Return True if no node relies on a longer lease any more. Pause first, because each question costs time."""
     time.sleep(CALMING_S)
-    status: dict[str, Any] = scenario.ask("status")
+    status: dict[str, Any] = scenario.cli_json("status")
     return bool(status["takeover_bound_s"] < TARGET_MS / 1000)
 
 

@@ -55,7 +55,7 @@ def real(profile: str, runs: int) -> tuple[list[float], int]:
         scenario.make_group(failback=False)
         start_ms = server_start_ms()
         for _ in range(runs):
-            owner = str(scenario.ask("quorum", "show")["holder"])
+            owner = str(scenario.cli_json("quorum", "show")["holder"])
             if scenario.owner().name != owner:
                 scenario.cli(1, "group", "move", GROUP, "--to", owner, "--wait")
             time.sleep(1.0)

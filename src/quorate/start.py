@@ -20,7 +20,7 @@ PATHS = {
 }
 """The REST API path of each status command."""
 
-ANSWER_LIMIT_S = 5.0
+RESPONSE_TIMEOUT_S = 5.0
 """Timeout in seconds for the daemon's response. After it, the full CLI retries with a longer one."""
 
 NEW_OBJECTS = 100_000
@@ -65,28 +65,28 @@ def status_text(words: list[str]) -> str:
     if as_json:
         import json
 
-        return json.dumps(json.loads(_ask(path, "application/json")), indent=2).replace("\x7f", "\\u007f") + "\n"
+        return json.dumps(json.loads(_fetch(path, "application/json")), indent=2).replace("\x7f", "\\u007f") + "\n"
     accepted = "text/plain"
     if sys.stdout.isatty() and not os.environ.get("NO_COLOR"):
         if os.environ.get("TERM", "").lower() in {"dumb", "unknown"} or _OTHER_COLOURS & set(os.environ):
             return ""
         accepted += f"; width={_terminal_width()}"
-    text = _ask(path, accepted)
+    text = _fetch(path, accepted)
     return text if text.isascii() or _shows_unicode() else ""
 
 
-def _ask(path: str, accepted: str) -> str:
+def _fetch(path: str, accepted: str) -> str:
     """GET a path from the local daemon. Raise an exception if the response is incomplete or unexpected."""
     import socket
 
     root = os.environ.get("QUORATE_ROOT", "/")
     request = f"GET {path} HTTP/1.1\r\nHost: local\r\nAccept: {accepted}\r\nConnection: close\r\n\r\n"
     with socket.socket(socket.AF_UNIX) as connection:
-        connection.settimeout(ANSWER_LIMIT_S)
+        connection.settimeout(RESPONSE_TIMEOUT_S)
         connection.connect(os.path.join(root, "run/quorate/service.sock"))  # noqa: PTH118 - pathlib loads slowly
         connection.sendall(request.encode())
-        answer = b"".join(iter(lambda: connection.recv(1 << 16), b""))
-    head, _, body = answer.partition(b"\r\n\r\n")
+        response = b"".join(iter(lambda: connection.recv(1 << 16), b""))
+    head, _, body = response.partition(b"\r\n\r\n")
     status, *headers = head.decode().lower().split("\r\n")
     kind = f"content-type: {accepted.partition(';')[0]}"
     complete = f"content-length: {len(body)}" in headers

@@ -48,7 +48,7 @@ async def until(holds: Callable[[], object]) -> None:
 def agent(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """The agent `ocf:site:app`. As long as the file `hang` exists, it notes its process id there and waits."""
     monkeypatch.setattr(metadata, "ROOT", tmp_path / "ocf")
-    monkeypatch.setattr(metadata, "ANSWER_LIMIT_S", 100)
+    monkeypatch.setattr(metadata, "METADATA_TIMEOUT_S", 100)
     path = tmp_path / "ocf/resource.d/site/app"
     path.parent.mkdir(parents=True)
     hang = path.with_name("hang")

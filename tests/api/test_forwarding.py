@@ -13,8 +13,8 @@ from in_memory.node_in_memory import make_pki, node_spec
 from servers.rest_server import rest_server
 
 from quorate.adapters.etcd import peers
-from quorate.api.app import ASK_LIMIT_S
-from quorate.api.forwarding import ANSWER_LIMIT_BYTES, CONNECT_TIMEOUT_S, CertificateFiles, Forwarder
+from quorate.api.app import NODE_QUERY_TIMEOUT_S
+from quorate.api.forwarding import CONNECT_TIMEOUT_S, MAX_RESPONSE_BYTES, CertificateFiles, Forwarder
 from quorate.api.listeners.identity import TlsPaths, server_context
 from quorate.certificates import read_certificate
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
@@ -66,7 +66,7 @@ def path(network: str, *, heard: bool = True, loses_large_packets: bool = False)
 @pytest.mark.parametrize("first", [path("a", heard=False), path("a", loses_large_packets=True)])
 async def test_request_is_forwarded_over_a_working_network_first(tmp_path: Path, first: PathState) -> None:
     async with node2(tmp_path) as (spec, certificate, asked):
-        assert await Forwarder(certificate, lambda: (first, path("b"))).ask(spec, "/v1/me", None) == b"{}"
+        assert await Forwarder(certificate, lambda: (first, path("b"))).query(spec, "/v1/me", None) == b"{}"
     assert asked == [spec.addresses["b"]]
 
 
@@ -103,7 +103,7 @@ async def test_outcome_is_unknown_if_the_answer_of_the_other_node_is_not_complet
 
 
 async def test_answer_of_another_node_that_is_too_long_is_not_read_to_its_end(tmp_path: Path) -> None:
-    size = ANSWER_LIMIT_BYTES + 1
+    size = MAX_RESPONSE_BYTES + 1
     async with node2(tmp_path, WHOLE.replace(b": 2", b": %d" % size)[:-2] + b" " * size) as (spec, certificate, _):
         with pytest.raises(ChangeOutcomeUnknown, match="larger than"):
             await Forwarder(certificate, tuple).forward(spec, "GET", "/v1/x", b"", None)
@@ -113,4 +113,6 @@ async def test_answer_of_another_node_that_is_too_long_is_not_read_to_its_end(tm
 def test_node_that_is_near_enough_for_the_database_is_near_enough_for_all_other_requests(profile: str) -> None:
     round_trip_s = PROFILES[profile].connect_timeout_s / 2
     assert min(CONNECT_TIMEOUT_S, peers.TIMEOUT_S) > 2 * round_trip_s
-    assert min(ASK_LIMIT_S, member_age.ASK_LIMIT_S) > 4 * round_trip_s, "TCP, TLS, the request, and one in reserve"
+    assert min(NODE_QUERY_TIMEOUT_S, member_age.REQUEST_TIMEOUT_S) > 4 * round_trip_s, (
+        "TCP, TLS, the request, and one in reserve"
+    )

@@ -6,7 +6,7 @@ from in_memory.two_nodes import TwoNodes
 
 from quorate.client import open_cluster
 from quorate.model.enrolment import EnrolmentRequest
-from quorate.schema.probes import JoiningAnswer, JoiningCheck, ProbePlan, Target
+from quorate.schema.probes import JoiningCheck, JoiningResponse, ProbePlan, Target
 
 
 def test_cluster_says_what_prevents_a_machine_from_joining_and_all_nodes_send_to_it(nodes: TwoNodes) -> None:
@@ -17,7 +17,7 @@ def test_cluster_says_what_prevents_a_machine_from_joining_and_all_nodes_send_to
     )
     check = JoiningCheck(plan=ProbePlan(own=-1, secret="ab" * 16, machines=(new, node)), machines={"new": wrong})
     with open_cluster("alpha") as cluster:
-        answer = cluster.ask(JoiningAnswer, "POST", "validation", "joining", body=check)
+        answer = cluster.request(JoiningResponse, "POST", "validation", "joining", body=check)
     assert {problem.code for problem in answer.refusals["new"]} == {
         *("name_in_use", "software_incompatible", "network_missing"),
     }

@@ -11,20 +11,20 @@ import pytest
 from in_memory.two_nodes import TwoNodes
 
 from quorate.client import open_cluster
-from quorate.model.resources.node_check import VALUES_WORK, NodeAnswer, NodeCheck, NodeQuestion
+from quorate.model.resources.node_check import VALUES_WORK, NodeCheck, PreflightRequest, PreflightResult
 from quorate.resources.replicated_disk.content import Content
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.node_checks import content_checks
-from quorate.schema.can_run import CanRunAnswer, CanRunRequest
+from quorate.schema.can_run import CanRunRequest, CanRunResponse
 
 TYPE = "generic_application"
 PROGRAM = ("--set", "user=root", "--set", "command_line=/opt/shop")
 
 
-def ask() -> CanRunAnswer:
+def ask() -> CanRunResponse:
     request = CanRunRequest(type=TYPE, properties={"command_line": "/opt/shop", "user": "root"})
     with open_cluster("alpha") as cluster:
-        return cluster.ask(CanRunAnswer, "POST", "can-run", body=request)
+        return cluster.request(CanRunResponse, "POST", "can-run", body=request)
 
 
 def create(nodes: TwoNodes, *words: str, status: int = 0) -> str:
@@ -86,7 +86,7 @@ def test_resource_is_refused_if_its_systemd_unit_exists_on_no_node(nodes: TwoNod
 
 @pytest.mark.slow
 def test_silent_node_is_named_and_the_resource_is_created(lacking: TwoNodes, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def be_silent(question: NodeQuestion) -> None:
+    async def be_silent(question: PreflightRequest) -> None:
         del question
         await asyncio.Event().wait()
 
@@ -191,9 +191,9 @@ def test_running_virtual_machine_is_taken_over_only_where_its_group_must_start(n
 def test_no_virtual_machine_is_created_while_a_node_stays_silent(
     nodes: TwoNodes, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    answers = list[NodeAnswer]()
+    answers = list[PreflightResult]()
 
-    async def answer_late(_: NodeQuestion) -> NodeAnswer | None:
+    async def answer_late(_: PreflightRequest) -> PreflightResult | None:
         return (answers.pop() if answers else None) if next(turns) % 2 else None
 
     turns = itertools.count()
@@ -201,7 +201,7 @@ def test_no_virtual_machine_is_created_while_a_node_stays_silent(
     ways = ways_to_a_machine(nodes, tmp_path)
     for way in ways:
         assert "node2 [may_run_already" in nodes.line.run(*way, status=2), way
-    answers.append(NodeAnswer())
+    answers.append(PreflightResult())
     turns = itertools.count()
     nodes.line.run(*ways[-1])  # the node answers the second question
 
@@ -210,7 +210,7 @@ def test_no_virtual_machine_is_created_while_a_node_stays_silent(
 def test_properties_are_not_stored_while_a_node_that_is_up_has_not_tried_them(
     nodes: TwoNodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def too_slow(question: NodeQuestion) -> None:
+    async def too_slow(question: PreflightRequest) -> None:
         assert question.is_patient or question.name
 
     create(nodes, "postgresql")

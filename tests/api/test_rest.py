@@ -19,7 +19,7 @@ from quorate.api import text_views
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.api.routes import ROUTES
-from quorate.control.nodes.pause_drain_stop import answer_unrecorded_stop
+from quorate.control.nodes.pause_drain_stop import unrecorded_stop_response
 from quorate.core.cluster_view import ClusterView
 from quorate.files.mounts import Mount
 from quorate.model import keys
@@ -373,7 +373,7 @@ async def test_node_stops_on_request_although_the_database_does_not_record_it(re
 
 @pytest.mark.parametrize("code", ["store_full", "store_with_damaged_member"])
 def test_alarm_of_the_database_does_not_prevent_the_stop_of_a_node(rest: Rest, code: str) -> None:
-    answer = answer_unrecorded_stop(rest.world.view, 1, (error(code),))
+    answer = unrecorded_stop_response(rest.world.view, 1, (error(code),))
     assert (answer.outcome, [problem.code for problem in answer.warnings]) == ("accepted", ["stop_not_recorded"])
 
 

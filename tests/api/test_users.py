@@ -39,7 +39,7 @@ from quorate.model.quorum.witness_host import EnrolledWitness, WitnessKeys, Witn
 from quorate.model.shared_keys import KeyStatus
 from quorate.model.users import UserCertificate
 from quorate.node.config.paths import FilePaths
-from quorate.schema.cluster import KeysAnswer
+from quorate.schema.cluster import KeysResponse
 from quorate.schema.objects import WhoAmI
 from quorate.schema.users import IssuedCertificate
 
@@ -275,7 +275,7 @@ async def test_only_nodes_get_the_shared_keys_and_an_evicted_node_learns_of_its_
     world, directory = network.world, network.pki
     listed = world.view.nodes[1].record
     async with network.client(directory, key_names.NODE, key_names.NODE_KEY) as http:
-        held = decode((await http.get("/v1/keys")).content, KeysAnswer).held
+        held = decode((await http.get("/v1/keys")).content, KeysResponse).held
     assert held == world.signer.shared_keys()
     await issue_client_certificate(world, network.root / "bob", "bob", "administrator")
     async with network.client(network.root / "bob") as bob:
@@ -283,8 +283,8 @@ async def test_only_nodes_get_the_shared_keys_and_an_evicted_node_learns_of_its_
     gone = EvictedNode(node=9, name="old", at="", at_s=0.0, reason="sold", public_key=listed.public_key)
     await world.put((f"{keys.SPEC_NODE}1", replace(listed, public_key="another")), (f"{keys.EVICTED}9", gone))
     async with network.client(directory, key_names.NODE, key_names.NODE_KEY) as http:
-        answer = decode((await http.get("/v1/keys")).content, KeysAnswer)
-    assert answer == KeysAnswer(evicted=gone)
+        answer = decode((await http.get("/v1/keys")).content, KeysResponse)
+    assert answer == KeysResponse(evicted=gone)
 
 
 async def test_viewer_with_too_many_connections_loses_the_oldest_one(network: Network) -> None:

@@ -7,11 +7,11 @@ from pathlib import Path
 
 from in_memory.command_line import CommandLine
 
-from quorate.control.queries.can_run import question_about, show_checks
+from quorate.control.queries.can_run import build_preflight, show_checks
 from quorate.core.membership.deletion_of_node import removal_of_traces
 from quorate.model.base import decode
 from quorate.model.records import Put
-from quorate.model.resources.node_check import NodeAnswer, NodeCheck
+from quorate.model.resources.node_check import NodeCheck, PreflightResult
 from quorate.model.resources.node_values import values_on
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.host_connection import RelatedNames, open_message
@@ -86,10 +86,10 @@ def test_eviction_deletes_the_values_of_the_node(line: CommandLine) -> None:
 def test_finding_of_a_node_names_its_own_value(line: CommandLine) -> None:
     values = {"script": "/a", "script@NODE2": "/b", "user": "root"}
     request = CanRunRequest(type="generic_script", properties={**values})
-    question, asked = question_about(line.world, request)
+    question, asked = build_preflight(line.world, request)
     scripts = {node.node: values_on(question.properties, node.name)["script"] for node in asked}
     answers = {
-        node: NodeAnswer(checks=(NodeCheck(code="found", words=f"{script} is installed", passed=script == "/a"),))
+        node: PreflightResult(checks=(NodeCheck(code="found", words=f"{script} is installed", passed=script == "/a"),))
         for node, script in scripts.items()
     }
     assert [one.what for one in show_checks(line.world, request, question, answers).checks] == [

@@ -66,7 +66,7 @@ def test_program_moves_a_group_and_waits_until_it_runs_on_the_other_node(nodes: 
         assert planned.wait().outcome == "preview"
         assert owner(cluster) == "node1"
         change = cluster.move_group("web", to="node2", reason="test")
-        assert change.answer.outcome == "accepted"
+        assert change.response.outcome == "accepted"
         assert (change.wait().outcome, owner(cluster)) == ("done", "node2")
         with pytest.raises(ValueError, match="not a preview"):
             _ = change.preview
@@ -129,7 +129,7 @@ def test_node_that_cannot_change_anything_now_is_left_for_another_one(nodes: Two
 def test_change_is_made_only_once_although_its_answer_was_lost(nodes: TwoNodes) -> None:
     with open_cluster("alpha") as cluster:
         nodes.call(nodes.first.drop_next_answer)
-        answer = cluster.change("POST", "groups", body=NewGroup(name="more"), reason="once").answer
+        answer = cluster.change("POST", "groups", body=NewGroup(name="more"), reason="once").response
         assert (answer.name, answer.changed) == ("more", True)
         history = cluster.fetch(PastChanges, "history").changes
     assert len([past for past in history if past.record.reason == "once"]) == 1
@@ -139,14 +139,14 @@ def test_program_can_change_the_cluster_after_the_clock_of_the_node_was_set(node
     with open_cluster("alpha") as cluster:
         for world in nodes.worlds:
             world.now_s += 3600.0
-        assert cluster.change("POST", "groups", body=NewGroup(name="more")).answer.changed
+        assert cluster.change("POST", "groups", body=NewGroup(name="more")).response.changed
 
 
 def test_request_that_cannot_be_repeated_is_reported_if_its_answer_was_lost(nodes: TwoNodes) -> None:
     with open_cluster("alpha") as cluster:
         nodes.call(nodes.first.drop_next_answer)
         with pytest.raises(OutcomeUnknown) as caught:
-            cluster.ask(NewToken, "POST", "tokens", body=TokenRequest())
+            cluster.request(NewToken, "POST", "tokens", body=TokenRequest())
         assert caught.value.problems[0].remedy == "check whether the change was made; if not, send the request again"
 
 
@@ -216,7 +216,7 @@ def test_watch_ends_if_no_event_comes_in_time(nodes: TwoNodes) -> None:
 
 def test_every_route_whose_changes_the_client_repeats_makes_them_once() -> None:
     for route in ROUTES:
-        if route.answer_type is ChangeResponse:
+        if route.response_type is ChangeResponse:
             path = route.path.removeprefix("/v1/").split("/")
             assert is_repeatable(path) == ("change_id" in route.query), route.path
 
@@ -268,7 +268,7 @@ def test_program_registers_a_resource_type_and_removes_it(nodes: TwoNodes) -> No
 
     with open_cluster("alpha") as cluster:
         cluster.register_type("own", OWN_TYPE)
-        assert cluster.unregister_type("own", preview=True).answer.outcome == "preview"
+        assert cluster.unregister_type("own", preview=True).response.outcome == "preview"
         assert stored() == [OWN_TYPE]
         cluster.unregister_type("own", reason="not used")
         assert stored() == []

@@ -22,7 +22,7 @@ from quorate.adapters.profiles import Profile, contexts_directory, load_profiles
 from quorate.api.stream import format_event
 from quorate.client import NoConnection, OutcomeUnknown, Unavailable, open_cluster
 from quorate.client.endpoints import find_endpoints, no_connection
-from quorate.client.first_request import FIRST_ANSWER_BYTES, post_once
+from quorate.client.first_request import MAX_RESPONSE_BYTES, post_once
 from quorate.client.known_servers import KnownServers
 from quorate.model.base import replace
 from quorate.model.problems import Refused
@@ -196,7 +196,7 @@ def test_connection_that_the_server_resets_before_tls_begins_is_closed() -> None
 @pytest.mark.parametrize(
     ("body", "encoding", "problem"),
     [
-        (b"x" * (FIRST_ANSWER_BYTES + 1), "identity", OutcomeUnknown),
+        (b"x" * (MAX_RESPONSE_BYTES + 1), "identity", OutcomeUnknown),
         (gzip.compress(bytes(1 << 26), 1), "gzip", Unavailable),
     ],
 )
@@ -223,4 +223,4 @@ def test_answer_of_an_unknown_server_cannot_fill_the_memory(
         peak_bytes = tracemalloc.get_traced_memory()[1]
         tracemalloc.stop()
         thread.join()
-    assert peak_bytes < 6 * FIRST_ANSWER_BYTES
+    assert peak_bytes < 6 * MAX_RESPONSE_BYTES

@@ -14,7 +14,7 @@ from servers.etcd_members import EtcdMembers, running_members
 from servers.etcd_pki import certificates, client_context
 
 from quorate.adapters.etcd.client import EtcdClient
-from quorate.adapters.etcd.errors import NoAnswer, Refused
+from quorate.adapters.etcd.errors import NoResponse, Refused
 from quorate.adapters.etcd.messages import Member, WatchCreate
 from quorate.adapters.etcd.program import EtcdMissing, find_binary
 from quorate.adapters.etcd.store import EtcdStore
@@ -137,7 +137,7 @@ async def test_watch_leaves_a_member_as_soon_as_its_node_is_silent(three: EtcdMe
             assert (await anext(messages)).created
             three.pause("a")
             asyncio.get_running_loop().call_soon(etcd_client.use, urls, urls[:1])
-            with pytest.raises(NoAnswer, match="unreachable"):
+            with pytest.raises(NoResponse, match="unreachable"):
                 await anext(messages)
         three.resume("a")
 

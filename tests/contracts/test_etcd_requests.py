@@ -38,7 +38,7 @@ from servers.http2_server import (
 
 from quorate.adapters.etcd.client import LONG_PAUSE_S, EtcdClient
 from quorate.adapters.etcd.connections import Connections
-from quorate.adapters.etcd.errors import EtcdError, NoAnswer, NotSent, Refused
+from quorate.adapters.etcd.errors import EtcdError, NoResponse, NotSent, Refused
 from quorate.adapters.etcd.http2 import Connection
 from quorate.adapters.etcd.messages import (
     Event,
@@ -101,7 +101,7 @@ async def test_request_is_reported_as_not_sent_only_if_no_connection_was_made(tm
         return b""
 
     async with http2_server(answer) as url:
-        assert type(await put(url)) is NoAnswer
+        assert type(await put(url)) is NoResponse
         assert requests == [1]
         async with EtcdClient([url.replace("http:", "https:")], tls=tls) as etcd_client:  # the server never answers TLS
             with pytest.raises(NotSent):
@@ -128,7 +128,7 @@ async def test_answer_that_does_not_come_from_etcd_proves_nothing(frames: bytes)
         return frames
 
     async with http2_server(answer) as url:
-        assert type(await put(url)) is NoAnswer
+        assert type(await put(url)) is NoResponse
 
 
 async def test_refusal_has_the_code_and_the_text_of_etcd() -> None:
@@ -167,7 +167,7 @@ async def test_member_that_stops_gets_no_further_request_and_ends_its_watches() 
         watching = True
         async with aclosing(etcd_client.watch(url, WATCH, silence_s=RETRY_FOR_S)) as messages:
             assert (await anext(messages)).events
-            with pytest.raises(NoAnswer, match="ends"):
+            with pytest.raises(NoResponse, match="ends"):
                 await anext(messages)
 
 
@@ -221,7 +221,7 @@ async def test_failure_or_a_long_pause_closes_the_unused_connections(monkeypatch
 
     async with asyncio.timeout(RETRY_FOR_S), http2_server(answer) as url, EtcdClient([url]) as etcd_client:
         await asyncio.gather(etcd_client.status(url), etcd_client.status(url))
-        with pytest.raises(NoAnswer):
+        with pytest.raises(NoResponse):
             await etcd_client.status(url)
         await etcd_client.status(url)
         assert streams == [1, 1, 3, 1], "each connection numbers its requests with 1, 3, 5 ..."
@@ -235,7 +235,7 @@ async def test_failure_or_a_long_pause_closes_the_unused_connections(monkeypatch
 async def test_connection_is_used_again_if_its_answer_comes_soon_after_the_caller_gave_up(
     monkeypatch: pytest.MonkeyPatch, wait_s: float, next_stream: int
 ) -> None:
-    monkeypatch.setattr("quorate.adapters.etcd.connections.LATE_ANSWER_S", wait_s)
+    monkeypatch.setattr("quorate.adapters.etcd.connections.LATE_RESPONSE_S", wait_s)
     streams: list[int] = []
 
     def answer(stream: int) -> bytes:
@@ -338,7 +338,7 @@ async def test_node_can_fall_silent_at_the_moment_when_its_watch_runs_out_of_tim
         return frame(SETTINGS, 0, 0)
 
     async with http2_server(answer) as url, EtcdClient([url, other]) as etcd_client:
-        with pytest.raises(NoAnswer):
+        with pytest.raises(NoResponse):
             await anext(etcd_client.watch(url, WATCH, silence_s=RETRY_FOR_S))
     assert used.is_set()
 
@@ -422,6 +422,6 @@ async def test_member_proves_its_address_and_new_keys_close_old_connections(tmp_
             async with aclosing(etcd_client.watch(url, WATCH, silence_s=RETRY_FOR_S)) as messages:
                 assert (await anext(messages)).created
                 await etcd_client.use_tls(client_context(tls))
-                with pytest.raises(NoAnswer, match="closed"):
+                with pytest.raises(NoResponse, match="closed"):
                     await anext(messages)
             assert (await etcd_client.status(url)).leader

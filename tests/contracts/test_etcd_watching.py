@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from twins.store_memory import Call, Fault, MemoryStore
 
-from quorate.adapters.etcd.errors import NoAnswer, NotSent, Refused
+from quorate.adapters.etcd.errors import NoResponse, NotSent, Refused
 from quorate.adapters.etcd.messages import Event, Header, StoredKey, WatchResponse
 from quorate.adapters.etcd.watching import WatchBroken, WatchState, range_end
 from quorate.model.records import Put
@@ -117,7 +117,7 @@ def test_error_of_etcd_shows_if_the_request_was_certainly_not_executed(code: int
 
 def test_unsent_request_was_not_executed_but_a_missing_answer_proves_nothing() -> None:
     assert NotSent().proves_not_executed
-    assert not NoAnswer().proves_not_executed
+    assert not NoResponse().proves_not_executed
     assert Refused(8, "etcdserver: mvcc: database space exceeded").alarm == "NOSPACE"
     assert Refused(15, "etcdserver: corrupt cluster").alarm == "CORRUPT"
     assert Refused(3, "etcdserver: request is too large").blames_request

@@ -386,7 +386,7 @@ class GroupStage(Stage):
         except Refused as refusal:
             return [f"refused: {problem.what}" for problem in refusal.problems]
         self.cluster.commit(change.guards, change.writes)
-        return [f"warning: {problem.what}" for problem in change.answer.warnings]
+        return [f"warning: {problem.what}" for problem in change.result.warnings]
 
     def _asked(self, command: Command, own_id: str = "") -> list[str]:
         return [*self._command(command, own_id), *self.settle()]

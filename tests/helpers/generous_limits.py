@@ -13,12 +13,12 @@ import pytest
 GENEROUS_S: Final = 120.0
 LIMITS: Final = (
     "api.app.ASK_LIMIT_S",
-    "api.handlers.can_run_handlers.FIRST_ANSWER_LIMIT_S",
+    "api.handlers.can_run_handlers.FIRST_RESPONSE_TIMEOUT_S",
     "api.handlers.can_run_handlers.OTHERS_TIMEOUT_S",
     "api.listeners.identity.UNIDENTIFIED_LIMIT_S",
     "api.listeners.unidentified_connections.HANDSHAKE_TIMEOUT_S",
     "cli.node_checks.NODES_TIMEOUT_S",
-    "client.connection.FIRST_ANSWER_LIMIT_S",
+    "client.connection.FIRST_RESPONSE_TIMEOUT_S",
     "client.first_request.CONNECT_TIMEOUT_S",
     "client.joining.CONNECT_TIMEOUT_S",
     "client.links.CONNECT_TIMEOUT_S",

@@ -32,7 +32,7 @@ def create(scenario: Scenario, group: str, *properties: str) -> None:
 
 
 def status_says(scenario: Scenario, words: str) -> None:
-    scenario.until(f"the status says: {words}", lambda: words in str(scenario.ask("status")["problems"]), 120)
+    scenario.until(f"the status says: {words}", lambda: words in str(scenario.cli_json("status")["problems"]), 120)
 
 
 @pytest.fixture(scope="module")

@@ -229,7 +229,7 @@ class Machines:
     def follow_status(self, severity: str) -> None:
         """Run the first command that a problem of this severity names, if what the command asserts is true."""
         scenario = Scenario(self.lab, print)
-        for problem in decode(encode(scenario.ask("status")), ClusterStatus).problems:
+        for problem in decode(encode(scenario.cli_json("status")), ClusterStatus).problems:
             found = REMEDY.search(problem.remedy) if problem.severity.value == severity else None
             if found is None or (found["off"] and self.lab.backend.is_on(self.lab.machine(found["off"]))):
                 continue
@@ -237,7 +237,7 @@ class Machines:
             if found["stuck"]:
                 self.reboot(found["stuck"])
             else:
-                scenario.ask(*found[0].split()[1:], *(("--yes",) if found["off"] else ()))
+                scenario.cli_json(*found[0].split()[1:], *(("--yes",) if found["off"] else ()))
             self.commands[re.sub(r"node\d", "NODE", found[0])] += 1
             return
 
@@ -269,8 +269,8 @@ def draw_fault(choose: random.Random, machines: Machines) -> tuple[str, Callable
     """Return a fault, and the function that causes it. The choice does not depend on the state of the cluster."""
     lab, (node, other) = machines.lab, choose.sample(NODES, 2)
     role, group = choose.choice(ROLES), choose.choice(GROUPS).name
-    move = partial(Scenario(lab, print).ask, "group", "move", group, "--to", node)
-    fail = partial(Scenario(lab, print).ask, "resource", "fail", f"{group}/{group}-address")
+    move = partial(Scenario(lab, print).cli_json, "group", "move", group, "--to", node)
+    fail = partial(Scenario(lab, print).cli_json, "resource", "fail", f"{group}/{group}-address")
     faults: list[tuple[int, str, Callable[[], object]]] = [
         (4, f"{node} loses power", partial(machines.power_off, node)),
         (1, "all nodes lose power", partial(machines.power_off, *choose.sample(NODES, 3))),
@@ -385,9 +385,9 @@ def check_service(machines: Machines, *, has_all_machines: bool = True) -> None:
         until("all groups serve their clients", are_all_served, TIMEOUT_S)
     except AssertionError:
         scenario = Scenario(lab, print)
-        print(scenario.ask("status")["problems"])
+        print(scenario.cli_json("status")["problems"])
         for group in itertools.filterfalse(is_served, GROUPS):
-            print(scenario.ask("explain", "group", group.name))
+            print(scenario.cli_json("explain", "group", group.name))
         raise
 
 
@@ -443,7 +443,7 @@ def run_rounds(machines: Machines, choose: random.Random, faults: int) -> None:
         if choose.random() < 0.3:
             edit = choose.choice(EDITS).format(choose.randint(1000, 9999))
             machines.say(edit)
-            Scenario(machines.lab, print).ask(*edit.split())
+            Scenario(machines.lab, print).cli_json(*edit.split())
         if choose.random() < 0.15:
             machines.reboot(choose.choice(NODES))
             check_recovery(machines)

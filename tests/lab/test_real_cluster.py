@@ -54,7 +54,7 @@ def check_published_times(cluster: Cluster, began_s: float, is_off_s: float) -> 
     """
     entries, timings = failover_phases.read(cluster.lab.directory, began_s), cluster.timings
     decided_s = next(e.at_s for e in entries if e.event == "assignment" and e.fields["group_name"] == GROUP)
-    bound_s = cluster.scenario.ask("status")["takeover_bound_s"]
+    bound_s = cluster.scenario.cli_json("status")["takeover_bound_s"]
     assert bound_s == pytest.approx(timings.takeover_bound_s, abs=0.001)
     assert began_s + timings.declaration_wait_s < decided_s < is_off_s + timings.takeover_bound_s + timings.lease_s
 

@@ -229,7 +229,7 @@ def test_replica_that_was_promoted_by_hand_follows_again(scenario: Scenario) -> 
 
 
 def replicas_of(scenario: Scenario) -> ReplicationView:
-    return decode(encode(scenario.ask("replica", "list", "db")), ReplicationView)
+    return decode(encode(scenario.cli_json("replica", "list", "db")), ReplicationView)
 
 
 def pending_of(scenario: Scenario) -> list[list[str]]:
@@ -264,7 +264,7 @@ def test_commit_in_strict_mode_never_has_only_one_copy(scenario: Scenario) -> No
         rule = "chain output { type filter hook output priority 0; tcp dport 5432 reject with tcp reset; }"
         shell_on(scenario, member, f"nft 'table ip test {{ {rule}; }}'")
         try:
-            scenario.until("the status says so", lambda: "required_standbys=0" in str(scenario.ask("status")))
+            scenario.until("the status says so", lambda: "required_standbys=0" in str(scenario.cli_json("status")))
             write = f'ADDRESS=127.0.0.1; timeout --signal KILL 7 {PSQL} "CREATE TABLE waited ()"; echo $?'
             assert shell_on(scenario, primary, write) == "137\n", "the other replica does not count"
             assert answer_of(scenario, primary, "SELECT count(*) > 0 FROM written") == "t\n"
@@ -349,7 +349,9 @@ def test_tablespace_works_on_all_replicas_and_in_a_new_copy(scenario: Scenario) 
     shell_on(scenario, first, f"install -d -o postgres {DISK}/disk")
     assert answer_of(scenario, primary, f"CREATE TABLESPACE space LOCATION '{directory}'") == ""
     assert answer_of(scenario, primary, "CREATE TABLE placed TABLESPACE space AS SELECT 1") == ""
-    scenario.until("the status names the folder", lambda: "needs an empty directory" in str(scenario.ask("status")), 60)
+    scenario.until(
+        "the status names the folder", lambda: "needs an empty directory" in str(scenario.cli_json("status")), 60
+    )
     shell_on(scenario, second, f"install -d -o postgres {directory}")
     trial.wait_for_replicas()
     shell_on(scenario, first, f"touch {DISK}/data/old {directory}/PG_*/ && rm {directory}/PG_*/*/*")
@@ -361,7 +363,7 @@ def test_tablespace_works_on_all_replicas_and_in_a_new_copy(scenario: Scenario) 
 
 def primary_of(scenario: Scenario) -> object:
     """Return the node on which the database is online; None if it is online nowhere."""
-    group = scenario.ask("group", "show", "db")
+    group = scenario.cli_json("group", "show", "db")
     return group["owner"] if group["state"] == "online" else None
 
 
@@ -373,7 +375,7 @@ def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone
             backends.run(scenario.lab.backend, scenario.lab.machine(node), ("sh", "-c", command), capture=True)
 
         def owner() -> str:
-            group = scenario.ask("group", "show", "db")
+            group = scenario.cli_json("group", "show", "db")
             return str(group["owner"]) if group["state"] == "online" else ""
 
         scenario.cli(1, "group", "create", "db", "--preferred", "node1")
@@ -409,7 +411,7 @@ def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone
             scenario.lab.kill(node, ["host"])  # a standby would not notice it at once
         scenario.cli(1, "group", "start", "db")
         proposed = "quorate resource delete 'postgres'"
-        scenario.until("a way is proposed", lambda: proposed in str(scenario.ask("explain", "group", "db")), 60)
+        scenario.until("a way is proposed", lambda: proposed in str(scenario.cli_json("explain", "group", "db")), 60)
         scenario.cli(1, "group", "stop", "db", "--wait")
         scenario.cli(1, "resource", "delete", "postgres")
         scenario.cli(1, *create)

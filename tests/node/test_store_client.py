@@ -12,7 +12,7 @@ import pytest
 from twins.store_memory import Fault, MemoryStore
 
 from quorate.core.authority import purposes
-from quorate.core.authority.step_context import Answered, CommitRequest, NotExecuted, ReadRequest, Unknown
+from quorate.core.authority.step_context import CommitRequest, NotExecuted, ReadRequest, Responded, Unknown
 from quorate.core.authority.timings import FAST
 from quorate.model.records import (
     Absent,
@@ -132,11 +132,11 @@ async def test_watch_reports_only_changes_of_its_cluster_and_ends_when_closed(
 async def test_answered_request_returns_its_result_and_a_time_of_sending(store: PrefixedStore) -> None:
     before = boot_time_s()
     outcome = await carry_out(store, READ, HASTY)
-    assert isinstance(outcome, Answered)
+    assert isinstance(outcome, Responded)
     assert before <= outcome.sent_at <= boot_time_s()
     assert isinstance(outcome.result, Snapshot)
     outcome = await carry_out(store, COMMIT, HASTY)
-    assert isinstance(outcome, Answered)
+    assert isinstance(outcome, Responded)
     assert isinstance(outcome.result, Committed)
     assert outcome.result.succeeded
 
@@ -238,7 +238,7 @@ async def test_answer_after_the_time_limit_counts_from_when_its_request_was_sent
             return await store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s)
 
     outcome = await carry_out(Slow(MemoryStore().client(), "/q/"), READ, HASTY)
-    assert isinstance(outcome, Answered)
+    assert isinstance(outcome, Responded)
     assert outcome.sent_at <= asked[0], "the lease counts from when the answered question was sent"
 
 
@@ -269,5 +269,5 @@ async def test_lost_transaction_is_sent_again_if_it_can_be_executed_only_once(
             return await super().commit(guards, writes, timeout_s=timeout_s)
 
     outcome = await carry_out(Losing(MemoryStore().client(), "/q/"), request_, HASTY)
-    assert isinstance(outcome, Answered) == answered
+    assert isinstance(outcome, Responded) == answered
     assert sent == 1 + answered

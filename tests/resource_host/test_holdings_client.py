@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from real_nodes.host_under_test import SentinelEnd
 
-from quorate.resource_host.facilities.holdings import ANSWER_LIMIT_S, HandlesClient
+from quorate.resource_host.facilities.holdings import RESPONSE_TIMEOUT_S, HandlesClient
 from quorate.wire.holdings import ProcessHandle
 
 
@@ -20,7 +20,7 @@ async def test_answer_of_the_sentinel_counts_if_the_host_could_not_read_it_in_ti
     await client.register("r", ProcessHandle(1, 1))
     request = asyncio.create_task(client.register("r", ProcessHandle(2, 2)))
     await asyncio.sleep(0)
-    time.sleep(ANSWER_LIMIT_S + 0.1)  # noqa: ASYNC251 - nothing else may run
+    time.sleep(RESPONSE_TIMEOUT_S + 0.1)  # noqa: ASYNC251 - nothing else may run
     await request
     assert len(sentinel.held) == 2
     client.close()

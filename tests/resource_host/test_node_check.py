@@ -13,7 +13,7 @@ import pytest
 from real_nodes.cable import ADDRESS, Namespace, cable, run
 
 from quorate.model.base import encode
-from quorate.model.resources.node_check import NodeAnswer, NodeQuestion
+from quorate.model.resources.node_check import PreflightRequest, PreflightResult
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
 from quorate.node.service.node_checks import NodeChecks
@@ -41,10 +41,10 @@ class Own(ResourceType):
 """
 
 
-async def look(kind: str, *, timeout_s: float = 30, **properties: Any) -> NodeAnswer | None:
+async def look(kind: str, *, timeout_s: float = 30, **properties: Any) -> PreflightResult | None:
     """Ask a type about this machine."""
     complete = complete_properties(find_manifest(kind), properties)
-    return await NodeChecks(timeout_s).answer(NodeQuestion(type=kind, node="node1", properties=complete))
+    return await NodeChecks(timeout_s).run(PreflightRequest(type=kind, node="node1", properties=complete))
 
 
 async def results(kind: str, **properties: Any) -> dict[str, tuple[bool, str]]:
@@ -139,7 +139,7 @@ async def test_type_that_does_not_answer_in_time_is_ended(tmp_path: Path, monkey
 
 
 async def test_type_that_this_node_does_not_have_is_reported() -> None:
-    found = await NodeChecks(30).answer(NodeQuestion(type="no_such_type"))
+    found = await NodeChecks(30).run(PreflightRequest(type="no_such_type"))
     assert found is not None
     assert "no_such_type" in found.unusable
 
@@ -150,7 +150,9 @@ def test_nodes_that_ask_at_the_same_time_do_not_take_each_other_for_the_user(
 ) -> None:
     given: dict[str, PropertyValue] = {"address": ADDRESS, "prefix_length": 24, "probe_limit_ms": 900}
     question = encode(
-        NodeQuestion(type="ip_address", node="x", properties=complete_properties(find_manifest("ip_address"), given))
+        PreflightRequest(
+            type="ip_address", node="x", properties=complete_properties(find_manifest("ip_address"), given)
+        )
     )
     program = python_module("quorate.resource_host.node_check")
     asking = [
@@ -175,7 +177,7 @@ def test_address_is_free_until_another_machine_uses_it(cable: tuple[Namespace, N
 
     def ask(address: str) -> dict[str, tuple[bool, str]]:
         given: dict[str, PropertyValue] = {"address": address, "prefix_length": 24, "probe_limit_ms": 300}
-        question = NodeQuestion(
+        question = PreflightRequest(
             type="ip_address", node="node1", properties=complete_properties(find_manifest("ip_address"), given)
         )
         command = ("ip", "netns", "exec", owner.name, *python_module("quorate.resource_host.node_check"))

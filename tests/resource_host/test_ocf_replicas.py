@@ -49,7 +49,7 @@ class Nodes:
             assignment = self.world.view.assignments[self.world.group_id("web")].record
             token = assignment.number if assignment.owner == node else 0
             number = f"{node}-{self.world.engine.engine.revision}"
-            found = await requests.answer("shared", RequestToCluster(number, self.resource, token, request))
+            found = await requests.handle("shared", RequestToCluster(number, self.resource, token, request))
             assert found is not None
             return found
 

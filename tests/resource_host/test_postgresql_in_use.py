@@ -108,11 +108,11 @@ async def test_statement_that_the_server_cancels_is_repeated(replicas: Replicas)
     """The proof that commits wait runs with a time limit of 5 ms, which once let a promotion fail."""
     await replicas.start(2)
     session = await replicas[1]._server.session()
-    await session.ask("CREATE TEMPORARY SEQUENCE attempt")
+    await session.execute("CREATE TEMPORARY SEQUENCE attempt")
     twice = "SELECT pg_cancel_backend(pg_backend_pid()), pg_sleep(9) WHERE nextval('attempt') < 3"
-    assert await session.ask_until_done(twice) == []
+    assert await session.execute_with_retry(twice) == []
     with pytest.raises(QueryRefused, match="division by zero"):
-        await session.ask_until_done("SELECT 1 / 0")
+        await session.execute_with_retry("SELECT 1 / 0")
 
 
 @variant

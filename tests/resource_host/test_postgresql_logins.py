@@ -125,7 +125,7 @@ async def check_key_replacement(replicas: Replicas) -> None:
             await writers.more(2)
     assert lines_of(replicas[1]).count("no valid certificate") == 1, "the replica has connected again by itself"
     with pytest.raises(QueryFailed):
-        await session.ask("SELECT pg_sleep(10)")
+        await session.execute("SELECT pg_sleep(10)")
     assert await refusal(evicted)
     await writers.stop()
     await replicas.sealed_positions(2)
@@ -278,5 +278,5 @@ RESET ROLE; ALTER DATABASE postgres SET search_path = public, pg_catalog"""
     await first.acknowledge_by(("n2",), 1)
     await first.followers()
     assert await first.is_alive()
-    assert await second._rebuilder.ask(at(1)) is not None
+    assert await second._rebuilder.query_state(at(1)) is not None
     assert first.problem() == ""

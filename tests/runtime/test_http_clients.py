@@ -21,24 +21,24 @@ from servers.unfriendly_server import UnfriendlyServer, dripping, flooding
 
 from quorate.runtime.direct_http import DirectHttpClient
 from quorate.runtime.http_clients import BlockingHttpClient, HttpClient
-from quorate.runtime.http_requests import HttpAnswer, HttpRequest, NoAnswer
+from quorate.runtime.http_requests import HttpRequest, HttpResponse, NoResponse
 from quorate.runtime.threads import in_thread
 
-Send = Callable[[HttpRequest], Awaitable[HttpAnswer]]
+Send = Callable[[HttpRequest], Awaitable[HttpResponse]]
 OK = b"HTTP/1.1 200 OK\r\n"
 
 
-async def send_as_coroutine(request: HttpRequest) -> HttpAnswer:
+async def send_as_coroutine(request: HttpRequest) -> HttpResponse:
     async with contextlib.aclosing(HttpClient(tls=False)) as client:
         return await client.send(request)
 
 
-async def send_blocking(request: HttpRequest) -> HttpAnswer:
+async def send_blocking(request: HttpRequest) -> HttpResponse:
     with contextlib.closing(BlockingHttpClient(tls=False)) as client:
         return await in_thread(client.send, request)
 
 
-async def send_directly(request: HttpRequest) -> HttpAnswer:
+async def send_directly(request: HttpRequest) -> HttpResponse:
     with contextlib.closing(DirectHttpClient(None)) as client:
         return await in_thread(client.send, request)
 
@@ -56,16 +56,16 @@ def get(server: UnfriendlyServer, timeout_s: float = 600.0, *, cuts: bool = Fals
 @pytest.mark.slow
 @pytest.mark.parametrize("start", [OK + b"Slow: ", OK + b"\r\n"], ids=["head", "body"])
 async def test_answer_that_drips_ends_at_the_limit_of_the_whole_request(send: Send, start: bytes) -> None:
-    with UnfriendlyServer(lambda: dripping(start)) as server, pytest.raises(NoAnswer) as raised:
+    with UnfriendlyServer(lambda: dripping(start)) as server, pytest.raises(NoResponse) as raised:
         await send(get(server, 0.3))
     assert raised.value.is_late
 
 
 async def test_answer_without_end_is_refused_or_cut(send: Send) -> None:
     with UnfriendlyServer(lambda: flooding(OK + b"\r\n")) as server:
-        with pytest.raises(NoAnswer, match="larger than 2000 bytes"):
+        with pytest.raises(NoResponse, match="larger than 2000 bytes"):
             await send(get(server))
-        assert await send(get(server, cuts=True)) == HttpAnswer(200, b"x" * 2000)
+        assert await send(get(server, cuts=True)) == HttpResponse(200, b"x" * 2000)
 
 
 async def test_answer_is_not_unpacked_and_no_proxy_is_used(send: Send, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -79,9 +79,9 @@ async def test_answer_is_not_unpacked_and_no_proxy_is_used(send: Send, monkeypat
 
 
 async def test_failure_says_if_the_server_can_have_received_the_request(send: Send) -> None:
-    with UnfriendlyServer(lambda: [b"nonsense\r\n\r\n"]) as server, pytest.raises(NoAnswer) as lost:
+    with UnfriendlyServer(lambda: [b"nonsense\r\n\r\n"]) as server, pytest.raises(NoResponse) as lost:
         await send(get(server))
-    with pytest.raises(NoAnswer) as refused:
+    with pytest.raises(NoResponse) as refused:
         await send(get(server))
     assert (lost.value.was_sent, refused.value.was_sent) == (True, False)
 
@@ -121,7 +121,7 @@ def test_connection_that_is_reset_before_tls_leaves_no_socket_open(
     monkeypatch.setattr(socket, "create_connection", connect_and_reset)
     with socket.create_server(("127.0.0.1", 0)) as listener:
         request = HttpRequest("GET", f"https://127.0.0.1:{listener.getsockname()[1]}/", timeout_s=600, max_bytes=1)
-        with contextlib.closing(kind(ssl.create_default_context())) as client, pytest.raises(NoAnswer) as raised:
+        with contextlib.closing(kind(ssl.create_default_context())) as client, pytest.raises(NoResponse) as raised:
             client.send(request)
         with pytest.raises(OSError, match="Bad file descriptor"):
             os.fstat(made[0])
@@ -138,7 +138,7 @@ CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
 )
 async def test_answer_is_read_in_each_of_its_forms(send: Send, answer: bytes) -> None:
     with UnfriendlyServer(lambda: [answer], hangs_up=True) as server:
-        assert await send(get(server)) == HttpAnswer(200, b"abc")
+        assert await send(get(server)) == HttpResponse(200, b"abc")
 
 
 @pytest.mark.parametrize(
@@ -155,7 +155,7 @@ async def test_answer_is_read_in_each_of_its_forms(send: Send, answer: bytes) ->
     ],
 )
 async def test_answer_that_is_cut_off_or_damaged_is_no_answer(send: Send, answer: bytes) -> None:
-    with UnfriendlyServer(lambda: [answer], hangs_up=True) as server, pytest.raises(NoAnswer):
+    with UnfriendlyServer(lambda: [answer], hangs_up=True) as server, pytest.raises(NoResponse):
         await send(get(server))
 
 
@@ -163,12 +163,12 @@ async def test_answer_that_is_cut_off_or_damaged_is_no_answer(send: Send, answer
 async def test_head_without_end_is_refused(send: Send, part: bytes) -> None:
     with (
         UnfriendlyServer(lambda: itertools.chain([OK], itertools.repeat(part))) as server,
-        pytest.raises(NoAnswer) as raised,
+        pytest.raises(NoResponse) as raised,
     ):
         await send(get(server))
     assert not raised.value.is_late
 
 
 async def test_header_cannot_add_lines_to_a_request(send: Send) -> None:
-    with UnfriendlyServer(lambda: [OK + b"\r\n"], hangs_up=True) as server, pytest.raises(NoAnswer):
+    with UnfriendlyServer(lambda: [OK + b"\r\n"], hangs_up=True) as server, pytest.raises(NoResponse):
         await send(dataclasses.replace(get(server), headers={"last-event-id": "1\r\nOther: 2"}))

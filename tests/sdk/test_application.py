@@ -15,7 +15,7 @@ from quorate.model.resources.resource_type import complete_properties
 from quorate.resource_host.facilities.program_http import serve_request
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
-from quorate.resource_host.program_answers import ProgramAnswers
+from quorate.resource_host.program_answers import ProgramApi
 from quorate.resources.generic_application import GenericApplication
 from quorate.sdk.application import Cluster
 from quorate.wire.host_channel import OfflineReason, Open, ReportedState
@@ -33,7 +33,7 @@ class Resource:
         self.instance = Instance(
             Open("r", "generic_application", "r", properties), GenericApplication, properties, self.host
         )
-        self.answers = ProgramAnswers(self.instance, lambda: True, self._forward)
+        self.answers = ProgramApi(self.instance, lambda: True, self._forward)
         self.asked = asyncio.Queue[str]()
 
     async def _forward(self, _: Instance, request: ProgramRequest) -> ProgramAnswer:
@@ -41,7 +41,7 @@ class Resource:
 
     async def _answer(self, request: ProgramRequest) -> ProgramAnswer:
         self.asked.put_nowait(request.path)
-        return await self.answers.answer(request)
+        return await self.answers.handle_request(request)
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with contextlib.closing(writer):

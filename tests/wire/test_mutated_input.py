@@ -248,7 +248,7 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
         (ValueError,),
     ),
     "answer of a member to its peers": Parser(
-        lambda data: (peers.read_answer(data), peers.read_members(data, "it")),
+        lambda data: (peers.parse_peer_response(data), peers.read_members(data, "it")),
         (b'[{"id":7,"name":"a","peerURLs":["https://10.0.0.1:7403"]}]',),
         (peers.PeerUnreachable,),
     ),
@@ -277,7 +277,7 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
     ),
     "keys of a disk": Parser(scsi.decode_keys, (struct.pack(">II2Q", 1, 16, 5, 6),), (scsi.ScsiProblem,)),
     "packet with a permit": Parser(
-        lambda data: probe_permit.answer_to(data, [KEY]), (probe_permit.make_permit(bytes(16), KEY) + bytes(99),), ()
+        lambda data: probe_permit.reply_to(data, [KEY]), (probe_permit.make_permit(bytes(16), KEY) + bytes(99),), ()
     ),
     "sense data of a disk": Parser(scsi.decode_sense, (b"\x72\x06\x29\x00", b"\x70\0\x06" + bytes(15))),
     "report of a resource host": Parser(

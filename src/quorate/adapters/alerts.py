@@ -133,7 +133,7 @@ def _server(text: str) -> tuple[str, int]:
 
 async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], message: AlertMessage) -> str:
     from quorate.runtime.http_clients import HttpClient  # few clusters call webhooks
-    from quorate.runtime.http_requests import HttpRequest, NoAnswer
+    from quorate.runtime.http_requests import HttpRequest, NoResponse
 
     headers = {"content-type": "application/json"}
     if token := secrets.get("token"):
@@ -142,13 +142,13 @@ async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], mes
     request = HttpRequest("POST", url, timeout_s=TIMEOUT_S, max_bytes=MAX_BYTES, cuts=True, headers=headers, body=body)
     try:
         async with contextlib.aclosing(HttpClient(tls=True, proxy=Proxy.of_node().url_for(url))) as http:
-            answer = await http.send(request)
-    except NoAnswer as problem:
+            response = await http.send(request)
+    except NoResponse as problem:
         return f"no response within {TIMEOUT_S:g} s" if problem.is_late else _short(str(problem), secrets)
-    if 200 <= answer.status < 300:
+    if 200 <= response.status < 300:
         return ""
-    text = complete_lines(answer.content, MAX_BYTES)
-    return _short(_with_detail(f"status {answer.status}", text), secrets)
+    text = complete_lines(response.content, MAX_BYTES)
+    return _short(_with_detail(f"status {response.status}", text), secrets)
 
 
 async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:

@@ -16,7 +16,7 @@ from quorate.files.path_rights import command_problem
 from quorate.model.fencing import RESERVED, is_agent
 from quorate.model.secret_mask import SecretMask, complete_lines
 from quorate.model.secret_rule import secret_parts
-from quorate.ports.fencing import AgentAnswer
+from quorate.ports.fencing import AgentResult
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.process_setup import fixed_environment
 from quorate.runtime.proxy import Proxy
@@ -43,13 +43,13 @@ class InstalledAgents:
         """Return True if a fence agent with this name is installed."""
         return is_agent(agent) and os.access(self._directory / agent, os.X_OK)
 
-    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> AgentAnswer:
+    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> AgentResult:
         """Run a fence agent and return its result. It is killed after `timeout_s`, or on cancellation."""
         if not is_agent(agent):  # the name comes from the store, and this process is root
-            return AgentAnswer(None, f"{agent!r} is not a valid name of a fence agent, so it was not run")
+            return AgentResult(None, f"{agent!r} is not a valid name of a fence agent, so it was not run")
         program = self._directory / agent
         if reason := command_problem((str(program),)):
-            return AgentAnswer(None, f"{program} must not run as root, because {reason}")
+            return AgentResult(None, f"{program} must not run as root, because {reason}")
         lines = "".join(f"{name}={_protected(value)}\n" for name, value in inputs.items())
         try:
             ended = await ChildProgram(
@@ -65,10 +65,10 @@ class InstalledAgents:
                 linger_s=timeout_s,  # a child of the agent may still be powering off the node
             ).run()
         except OSError as problem:
-            return AgentAnswer(None, f"{program} cannot be run: {problem.strerror}")
+            return AgentResult(None, f"{program} cannot be run: {problem.strerror}")
         if ended.status is None:
-            return AgentAnswer(None, f"the fence agent {ended.words} and was killed")
-        return AgentAnswer(ended.status, end_of_output(ended.output, inputs))
+            return AgentResult(None, f"the fence agent {ended.words} and was killed")
+        return AgentResult(ended.status, end_of_output(ended.output, inputs))
 
 
 def _protected(value: str) -> str:

@@ -21,7 +21,7 @@ from quorate.runtime.process_setup import tool_environment
 RUNNING: Final = Path("/run/systemd/system")
 """This directory exists only if the machine was booted with systemd (sd_booted(3))."""
 KILL_INTERVAL_S: Final = 0.02
-ANSWER_LIMIT_S: Final = 30.0
+RESPONSE_TIMEOUT_S: Final = 30.0
 """Timeout in seconds for a response from systemd, which is unresponsive while it reloads or re-executes."""
 RELOAD_TIMEOUT_S: Final = 180.0
 JOB_TIMEOUT_S: Final = 86_400.0
@@ -93,10 +93,10 @@ def is_running() -> bool:
 async def show(unit: str, *properties: str) -> dict[str, str]:
     """Return these properties of a unit. A property with several values has a line for each. Raises SystemdFailed."""
     try:
-        async with asyncio.timeout(ANSWER_LIMIT_S):
+        async with asyncio.timeout(RESPONSE_TIMEOUT_S):
             output = await _systemctl("show", f"--property={','.join(properties)}", "--", unit)
     except TimeoutError:
-        raise SystemdFailed(f"systemd did not respond within {ANSWER_LIMIT_S:g} s") from None
+        raise SystemdFailed(f"systemd did not respond within {RESPONSE_TIMEOUT_S:g} s") from None
     found = dict.fromkeys(properties, "")
     for name, _, value in (line.partition("=") for line in output.splitlines()):
         found[name] = f"{found.get(name, '')}\n{value}".strip()
@@ -167,9 +167,9 @@ async def reload() -> None:
     await _systemctl("daemon-reload", timeout_s=RELOAD_TIMEOUT_S)
 
 
-async def _systemctl(*words: str, timeout_s: float = ANSWER_LIMIT_S) -> str:
-    """Run systemctl and return its output. Retry up to `ANSWER_LIMIT_S` while systemd is unreachable."""
-    for _ in range(round(ANSWER_LIMIT_S / RETRY_S)):
+async def _systemctl(*words: str, timeout_s: float = RESPONSE_TIMEOUT_S) -> str:
+    """Run systemctl and return its output. Retry up to `RESPONSE_TIMEOUT_S` while systemd is unreachable."""
+    for _ in range(round(RESPONSE_TIMEOUT_S / RETRY_S)):
         try:
             return await _run(words, timeout_s)
         except SystemdFailed as problem:

@@ -18,7 +18,7 @@ from starlette.responses import PlainTextResponse, Response, StreamingResponse
 from starlette.types import Receive, Scope, Send
 
 from quorate.api.browsers import demand_own_page
-from quorate.api.call import ONE_CHANGE, AskNode, Call, NoInput
+from quorate.api.call import ONE_CHANGE, Call, NoInput, QueryNode
 from quorate.api.caller_limits import CallerLimits, Departure
 from quorate.api.forwarding import Forwarder, forwarded_caller
 from quorate.api.inputs import read_body, read_flag, read_limit, read_seconds, shown_problems
@@ -67,7 +67,7 @@ from quorate.wire.request_body import receive_body
 
 log = logging.getLogger("quorate.api")
 
-ASK_LIMIT_S: Final = 2.0
+NODE_QUERY_TIMEOUT_S: Final = 2.0
 """Timeout for one node's part of a response, in seconds."""
 
 IF_PREVIEW_TIMEOUT_S: Final = 15.0
@@ -139,11 +139,13 @@ def _make_endpoint(
             await request.state.share.wait_for_turn()
         if route.runs_in_worker(caller.role, request.query_params):
             return await _respond_in_worker(context, route, request, data, text_width)
-        limited, ask = context_for(caller, context), _make_ask(forwarder, caller)
+        limited, query_node = context_for(caller, context), _node_querier(forwarder, caller)
         demands_preview = bool(request.query_params.get("if_preview")) and not is_preview
         if route.runs_on_named_node and not caller.is_forwarded and not is_preview:
             if demands_preview:  # the target node does not know which preview the caller saw
-                await _demand_preview(route, Call(limited, caller, request.path_params, {}, NoInput(), ask), request)
+                await _demand_preview(
+                    route, Call(limited, caller, request.path_params, {}, NoInput(), query_node), request
+                )
                 demands_preview = False
             forwarded = await _forward_to_node(context, forwarder, request, route, data, caller)
             if forwarded is not None:
@@ -154,7 +156,7 @@ def _make_endpoint(
             body = await in_thread(read_body, data, route.input_type, is_large=True)
         else:
             body = read_body(data, route.input_type)
-        call = Call(limited, caller, request.path_params, request.query_params, body, ask)
+        call = Call(limited, caller, request.path_params, request.query_params, body, query_node)
         if route.handler in ONE_CHANGE:
             call = replace(call, on_made=departure.allow)  # the rest of the request only waits
 
@@ -166,18 +168,18 @@ def _make_endpoint(
         try:
             async with _limit_joins(request, route, join_slots):
                 one_change = route.handler in ONE_CHANGE and not demands_preview
-                answer = await with_types_read(
+                result = await with_types_read(
                     limited.types, lambda: call.make_once(handler, makes_one_change=one_change)
                 )
         except PreviewOnly as previewed:
-            answer = await _preview_answer(call, route, previewed)
+            result = await _compute_preview(call, route, previewed)
         context.note("trace", "request", method=request.method, path=request.scope["path"], author=call.author)
         if text_width is not None:
-            text = await in_thread(text_of, answer, text_width)
+            text = await in_thread(text_of, result, text_width)
             return _mark_outdated(context, PlainTextResponse(text, headers=_NOT_STORED))
-        pending = isinstance(answer, ChangeResponse) and answer.outcome in {"accepted", "pending"} and answer.changed
-        large = large or isinstance(answer, PropertyList)  # megabytes in a large cluster
-        content = await in_thread(encode_all_fields, answer) if large else encode_all_fields(answer)
+        pending = isinstance(result, ChangeResponse) and result.outcome in {"accepted", "pending"} and result.changed
+        large = large or isinstance(result, PropertyList)  # megabytes in a large cluster
+        content = await in_thread(encode_all_fields, result) if large else encode_all_fields(result)
         return _mark_outdated(context, _json_response(content, 202 if pending else 200))
 
     return endpoint
@@ -247,7 +249,7 @@ async def _demand_preview(route: Route, call: Call[Any], request: Request) -> No
     except PreviewOnly as previewed:
         try:
             async with asyncio.timeout(IF_PREVIEW_TIMEOUT_S):
-                now = (await _preview_answer(call, route, previewed)).preview
+                now = (await _compute_preview(call, route, previewed)).preview
         except TimeoutError:
             raise Refused([error("preview_late", where="if_preview", seconds=f"{IF_PREVIEW_TIMEOUT_S:g}")]) from None
         if now is not None and now.digest == request.query_params["if_preview"]:
@@ -255,28 +257,30 @@ async def _demand_preview(route: Route, call: Call[Any], request: Request) -> No
     raise Refused([error("preview_outdated", where="if_preview")])
 
 
-async def _preview_answer(call: Call[Any], route: Route, seen: PreviewOnly) -> ChangeResponse:
+async def _compute_preview(call: Call[Any], route: Route, seen: PreviewOnly) -> ChangeResponse:
     """Have the worker predict the effects of a change whose command already ran in the daemon."""
     current, index = copy_context(call.context), ROUTES.index(route)
     return await call.worker.run(
-        preview_response, current, index, seen.answer, seen.changed_view, has_changes=seen.has_changes
+        preview_response, current, index, seen.result, seen.changed_view, has_changes=seen.has_changes
     )
 
 
-def _make_ask(forwarder: Forwarder, caller: Caller) -> AskNode:
+def _node_querier(forwarder: Forwarder, caller: Caller) -> QueryNode:
     """Return the function that handlers use to query other nodes.
 
     The timeout is short, so that one unreachable node does not delay the whole response.
     """
 
-    async def ask(node: NodeSpec, path: str, body: bytes, timeout_s: float = ASK_LIMIT_S) -> bytes | None:
+    async def query_node(
+        node: NodeSpec, path: str, body: bytes, timeout_s: float = NODE_QUERY_TIMEOUT_S
+    ) -> bytes | None:
         try:
             async with asyncio.timeout(timeout_s):
-                return await forwarder.ask(node, path, caller, body)
+                return await forwarder.query(node, path, caller, body)
         except TimeoutError:
             return None
 
-    return ask
+    return query_node
 
 
 async def _forward_to_node(
@@ -389,7 +393,7 @@ class _Guarded:
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         with contextlib.ExitStack() as until_sent:
-            response = await self._answer(Request(scope, receive, send), until_sent)
+            response = await self._respond(Request(scope, receive, send), until_sent)
             await response(scope, receive, send)
 
     async def _checked(self, request: Request) -> Response:
@@ -398,7 +402,7 @@ class _Guarded:
             raise Refused([error("url_too_long", most=MAX_URL_BYTES)])
         return await self._endpoint(request)
 
-    async def _answer(self, request: Request, until_sent: contextlib.ExitStack) -> Response:
+    async def _respond(self, request: Request, until_sent: contextlib.ExitStack) -> Response:
         pattern, sign_ins = self._pattern, self._sign_ins
         try:
             demand_own_page(request)

@@ -40,7 +40,7 @@ MakeCondition = Callable[[ClusterView, ChangeResult], Condition]
 """Returns the condition that is met when a change has taken effect."""
 
 
-class AskNode(Protocol):
+class QueryNode(Protocol):
     """Queries another node: GET if the body is empty, otherwise POST."""
 
     def __call__(self, node: NodeSpec, path: str, body: bytes, /, timeout_s: float = ...) -> Awaitable[bytes | None]:
@@ -77,7 +77,7 @@ class Call(LocalValue, Generic[I]):
     path: Mapping[str, str]
     query: Mapping[str, str]
     body: I
-    ask: AskNode
+    query_node: QueryNode
     """Queries another node for data that only that node has."""
     on_made: Callable[[], None] | None = None
     """Called when `run_change` has committed the change and only waits for its effect."""
@@ -186,10 +186,10 @@ class Call(LocalValue, Generic[I]):
         change_context = self.change_context()
         made, change_id = self.made, self.query.get("change_id", "")
         begun = made or await start_change(context, command, change_context)
-        if change_id and made is None and (begun.existed or not begun.answer.changed):
+        if change_id and made is None and (begun.existed or not begun.result.changed):
             made = await find_made_change(context, change_id, self.author)
             begun = made or begun
-        done = begun.answer
+        done = begun.result
         if done.changed and made is None:
             context.note("info", "change", operation=change_context.audit_id, author=self.author, object=done.name)
         if self.on_made is not None:
@@ -272,18 +272,18 @@ def change_by(
     return one_change(handler)
 
 
-def answer_of(query: Callable[..., Value | Awaitable[Value]]) -> Callable[[Call[NoInput]], Awaitable[Value]]:
+def query_handler(query: Callable[..., Value | Awaitable[Value]]) -> Callable[[Call[NoInput]], Awaitable[Value]]:
     """Return a handler that calls `query` with the context and the name in the path."""
 
     @functools.wraps(query)
     async def handler(call: Call[NoInput]) -> Value:
-        answer = query(call.context, *call.path.values())
-        return answer if isinstance(answer, Value) else await answer
+        result = query(call.context, *call.path.values())
+        return result if isinstance(result, Value) else await result
 
     return handler
 
 
-def answer_in_thread(query: Callable[[ReadContext], Value]) -> Callable[[Call[NoInput]], Awaitable[Value]]:
+def threaded_handler(query: Callable[[ReadContext], Value]) -> Callable[[Call[NoInput]], Awaitable[Value]]:
     """Return a handler that runs `query` in a thread, because it is slow in a large cluster."""
 
     @functools.wraps(query)
@@ -293,7 +293,7 @@ def answer_in_thread(query: Callable[[ReadContext], Value]) -> Callable[[Call[No
     return handler
 
 
-def answer_part(query: Callable[[ReadContext, ListPart], Value]) -> Callable[[Call[NoInput]], Awaitable[Value]]:
+def paged_handler(query: Callable[[ReadContext, ListPart], Value]) -> Callable[[Call[NoInput]], Awaitable[Value]]:
     """Return a handler for a paginated list. The query runs in a thread."""
 
     @functools.wraps(query)

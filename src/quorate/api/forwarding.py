@@ -18,7 +18,7 @@ from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.witness_host import WitnessedNode
 from quorate.runtime.http_clients import HttpClient
-from quorate.runtime.http_requests import HttpRequest, NoAnswer
+from quorate.runtime.http_requests import HttpRequest, NoResponse
 from quorate.runtime.overriding import override
 
 ON_BEHALF_OF: Final = "x-quorate-on-behalf-of"
@@ -30,7 +30,7 @@ CONNECT_TIMEOUT_S: Final = 2.5
 No profile allows a longer round trip between two nodes."""
 FORWARD_TIMEOUT_S: Final = 10.0
 """Timeout for a whole request, including the response, in seconds."""
-ANSWER_LIMIT_BYTES: Final = 1 << 20
+MAX_RESPONSE_BYTES: Final = 1 << 20
 
 CertificateFiles = tuple[Path, Path]
 """The paths of this machine's certificate and private key."""
@@ -62,16 +62,16 @@ class Forwarder:
         self._certificate = certificate
         self._paths = paths
 
-    async def ask(self, node: NodeSpec, path: str, caller: Caller | None, body: bytes = b"") -> bytes | None:
+    async def query(self, node: NodeSpec, path: str, caller: Caller | None, body: bytes = b"") -> bytes | None:
         """Return another node's response body, or None if the node does not respond or rejects the request.
 
         The method is GET if the body is empty, otherwise POST.
         """
         try:
-            status, answer = await self.forward(node, "POST" if body else "GET", path, body, caller)
+            status, response = await self.forward(node, "POST" if body else "GET", path, body, caller)
         except (TemporarilyRefused, ChangeOutcomeUnknown):
             return None
-        return answer if status == HTTPStatus.OK else None
+        return response if status == HTTPStatus.OK else None
 
     async def forward(
         self, node: NodeSpec | WitnessedNode, method: str, target: str, body: bytes, caller: Caller | None
@@ -96,19 +96,19 @@ class Forwarder:
                     f"https://{host}:{node.api_port}{target}",
                     timeout_s=FORWARD_TIMEOUT_S,
                     connect_s=CONNECT_TIMEOUT_S,
-                    max_bytes=ANSWER_LIMIT_BYTES,
+                    max_bytes=MAX_RESPONSE_BYTES,
                     headers=headers,
                     body=body,
                 )
                 try:
-                    answer = await http.send(request)
-                except NoAnswer as problem:
+                    response = await http.send(request)
+                except NoResponse as problem:
                     if problem.was_sent:
                         lost = error("answer_lost", where="node", receiver=node.name, problem=problem)
                         raise ChangeOutcomeUnknown(Refused([lost])) from problem
                     tried.append(f"{address} ({problem})")
                 else:
-                    return answer.status, answer.content
+                    return response.status, response.content
         addresses = ", ".join(tried) or "none"
         raise TemporarilyRefused(
             Refused([error("node_unreachable", where="node", node=node.name, addresses=addresses)])

@@ -32,7 +32,7 @@ from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
-from quorate.schema.users import SignInAnswer, SignInRequest
+from quorate.schema.users import SignInRequest, SignInResponse
 from quorate.wire.console_connection import session_text
 
 BEARER: Final = "Bearer "
@@ -84,7 +84,7 @@ class SignIns:
         if caller.role and self._links.admit((caller.name, caller.role), boot_time_s()) is None:
             raise Refused([error("too_many_links", caller=caller.name, most=MAX_LINKS)])
 
-    async def sign_in(self, request: SignInRequest) -> SignInAnswer:
+    async def sign_in(self, request: SignInRequest) -> SignInResponse:
         """Start a session for a user with a valid password or link. Raises Refused."""
         session = session_text(secrets.token_urlsafe(SECRET_BYTES), request.source)
         own = sessions.hash_of(session)
@@ -92,7 +92,7 @@ class SignIns:
             code = sessions.hash_of(request.code)
             if request.only_look:
                 link = sessions.valid_link(self._context.view, code, self._context.wall_time_s()).record
-                return SignInAnswer(session="", name=link.name, role=link.role, ends_s=link.until_s)
+                return SignInResponse(session="", name=link.name, role=link.role, ends_s=link.until_s)
             begun = await execute(
                 self._context,
                 lambda view, change_context: sessions.redeem_link(view, code, own, request.source, change_context),
@@ -117,10 +117,10 @@ class SignIns:
             return self._begun(session, reading, "password", only_here=True)
         return self._begun(session, begun, "password")
 
-    def _begun(self, session: str, begun: SignedIn, way: str, *, only_here: bool = False) -> SignInAnswer:
+    def _begun(self, session: str, begun: SignedIn, way: str, *, only_here: bool = False) -> SignInResponse:
         """Log the sign-in and return its response."""
         self._log("info", "signed in", begun.name, source=begun.source, role=begun.role, way=way)
-        return SignInAnswer(
+        return SignInResponse(
             session=session, name=begun.name, role=begun.role, ends_s=begun.until_s, only_here=only_here
         )
 

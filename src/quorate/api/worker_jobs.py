@@ -45,23 +45,23 @@ class RawRequest(LocalValue):
 def respond(context: Context, request: RawRequest) -> bytes:
     """Return the response body for a read-only request. Raises Refused or TemporarilyRefused."""
     try:
-        answer = asyncio.run(_handle(context, request))
+        result = asyncio.run(_handle(context, request))
     except Refused as refused:
         raise Refused(shown_problems(refused.problems)) from None
-    return encode_all_fields(answer) if request.text_width is None else text_of(answer, request.text_width)
+    return encode_all_fields(result) if request.text_width is None else text_of(result, request.text_width)
 
 
 async def _handle(context: Context, request: RawRequest) -> Value:
     route, caller = ROUTES[request.route], request.caller
     body = read_body(request.body, route.input_type)
-    call = Call(context_for(caller, context), caller, request.path, request.query, body, _ask_nobody)
+    call = Call(context_for(caller, context), caller, request.path, request.query, body, _query_unsupported)
     try:
         return await call.make_once(route.handler)
     except PreviewOnly as seen:
-        return preview_response(context, request.route, seen.answer, seen.changed_view, has_changes=seen.has_changes)
+        return preview_response(context, request.route, seen.result, seen.changed_view, has_changes=seen.has_changes)
 
 
-async def _ask_nobody(node: NodeSpec, path: str, body: bytes, /, timeout_s: float = 0.0) -> bytes | None:
+async def _query_unsupported(node: NodeSpec, path: str, body: bytes, /, timeout_s: float = 0.0) -> bytes | None:
     raise NotImplementedError
 
 

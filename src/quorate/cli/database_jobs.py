@@ -28,7 +28,9 @@ def owner_of(session: Session, group: str) -> str:
 def run_job(session: Session, node: str, request: DatabaseJobRequest) -> DatabaseJob:
     """Return the result of a job, however long it takes. Raise Refused if it fails."""
     shown, pause_s = "", 0.05
-    while not (job := session.cluster.ask(DatabaseJob, "POST", "nodes", node, "database-job", body=request)).is_done:
+    while not (
+        job := session.cluster.request(DatabaseJob, "POST", "nodes", node, "database-job", body=request)
+    ).is_done:
         if job.progress != shown and not session.as_json:
             say(f"{node}: {(shown := job.progress)}", err=True)
         time.sleep(pause_s := min(pause_s * 1.5, LONGEST_PAUSE_S))

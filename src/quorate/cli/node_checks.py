@@ -33,10 +33,10 @@ def node_warnings(session: Session, question: CanRunRequest, *, needs_address: b
     from quorate.client.errors import OutcomeUnknown, Unavailable
     from quorate.model.problems import Refused, error, warning
     from quorate.model.resources.node_check import PATH_SAFE
-    from quorate.schema.can_run import CanRunAnswer
+    from quorate.schema.can_run import CanRunResponse
 
     try:
-        answer = session.cluster.ask(CanRunAnswer, "POST", "can-run", body=question, answer_limit_s=NODES_TIMEOUT_S)
+        answer = session.cluster.request(CanRunResponse, "POST", "can-run", body=question, timeout_s=NODES_TIMEOUT_S)
     except (Refused, Unavailable, OutcomeUnknown):
         return ()
     for one in answer.checks if needs_address and not answer.silent else ():

@@ -101,7 +101,7 @@ class Session:
             reason=self.reason,
             preview=preview or self.preview,
             wait_s=self.wait_s,
-        ).answer
+        ).response
 
     def only_reads(self, condition: str, *names: str) -> None:
         """Mark this form of a changing command as a query. Refuse the options of changes, and those in `names`."""

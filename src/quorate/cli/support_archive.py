@@ -89,7 +89,7 @@ class SupportArchive(MutableState):
 
     def _collect_node(self, node: str, nodes: int) -> None:
         began_s = now_s()
-        machine = self.cluster.ask(MachineDescription, "GET", "nodes", node, "machine")
+        machine = self.cluster.request(MachineDescription, "GET", "nodes", node, "machine")
         self.clocks[node] = machine.time_s - (began_s + now_s()) / 2
         for name, text in machine.facts.items():
             self.files[f"{node}/{name}"] = text.encode()
@@ -97,7 +97,7 @@ class SupportArchive(MutableState):
         parts: dict[str, list[bytes]] = {name: [] for name in ends}
         while left > 0 and any(ends.values()):
             for name in [name for name, end in ends.items() if end]:
-                part = self.cluster.ask(
+                part = self.cluster.request(
                     LogPart, "POST", "nodes", node, "log", body=LogRequest(name=name, end=ends[name])
                 )
                 content = gzip.decompress(part.text)

@@ -12,31 +12,31 @@ from quorate.schema.problems import ProblemDocument
 V = TypeVar("V", bound=Value)
 
 
-class Answer(NamedTuple):
+class Response(NamedTuple):
     """The status code and body of an HTTP response."""
 
     status: int
     content: bytes
 
 
-def decode_answer(answer: Answer, kind: type[V]) -> V:
+def decode_response(response: Response, kind: type[V]) -> V:
     """Decode the body of a successful response. Raise Unavailable if it is malformed."""
     try:
-        return decode(answer.content, kind, "answer")
+        return decode(response.content, kind, "answer")
     except Damaged as problem:
-        raise Unavailable([error("unexpected_answer", status=answer.status, problem=problem)]) from problem
+        raise Unavailable([error("unexpected_answer", status=response.status, problem=problem)]) from problem
 
 
-def raise_problems(answer: Answer) -> None:
+def raise_problems(response: Response) -> None:
     """Raise the exception that matches the status and the problems of an error response."""
-    if answer.status < 300:
+    if response.status < 300:
         return
     try:
-        problems = decode(answer.content, ProblemDocument, "answer").problems
+        problems = decode(response.content, ProblemDocument, "answer").problems
     except Damaged:
-        text = answer.content[:200].decode(errors="replace")
-        problems = (error("unexpected_answer", status=answer.status, problem=text),)
-    match answer.status:
+        text = response.content[:200].decode(errors="replace")
+        problems = (error("unexpected_answer", status=response.status, problem=text),)
+    match response.status:
         case 503:
             raise Unavailable(problems)
         case status if status >= 500:

@@ -9,7 +9,7 @@ import time
 from collections.abc import AsyncGenerator, Collection, Mapping, Sequence
 from typing import Final, TypeVar
 
-from quorate.client.connection import ANSWER_LIMIT_S, Connection
+from quorate.client.connection import RESPONSE_TIMEOUT_S, Connection
 from quorate.client.endpoints import path_of
 from quorate.client.errors import ChangeFailed, NotFinished
 from quorate.model.base import LocalValue, Value
@@ -65,18 +65,18 @@ class ChangeRequest(LocalValue):
 class AsyncChange:
     """A change that the cluster has accepted, and that may take effect later."""
 
-    def __init__(self, connection: Connection, request: ChangeRequest, answer: ChangeResponse) -> None:
+    def __init__(self, connection: Connection, request: ChangeRequest, response: ChangeResponse) -> None:
         self._connection = connection
         self._request = request
-        self.answer = answer
+        self.response = response
         """The cluster's latest response about this change."""
 
     @property
     def preview(self) -> Preview:
         """What the change would do, step by step. Raise ValueError if the change is not a preview."""
-        if self.answer.preview is None:
+        if self.response.preview is None:
             raise ValueError("the change was made, and is not a preview")
-        return self.answer.preview
+        return self.response.preview
 
     async def wait(self, timeout_s: float = WAIT_S) -> ChangeResponse:
         """Wait until the change has taken effect, for example until a group is online on its new node.
@@ -85,27 +85,27 @@ class AsyncChange:
         NoConnection if no node responds for this time.
         """
         end_s, request = time.monotonic() + timeout_s, self._request
-        while self.answer.outcome in {"accepted", "pending"}:
+        while self.response.outcome in {"accepted", "pending"}:
             if "change_id" not in request.query:
                 raise ValueError("nobody can wait for this change later; give wait_s with the change")
             left_s = max(end_s - time.monotonic(), 0.0)
             part_s = min(left_s, WAIT_PART_S)
-            self.answer = await self._connection.send(
+            self.response = await self._connection.send(
                 request.method,
                 request.path,
                 ChangeResponse,
-                query={**request.query, "follow": self.answer.id, "wait_s": f"{part_s:g}"},
+                query={**request.query, "follow": self.response.id, "wait_s": f"{part_s:g}"},
                 body=request.body,
-                limit_s=ANSWER_LIMIT_S + part_s,
+                limit_s=RESPONSE_TIMEOUT_S + part_s,
                 changes=False,
                 patience_s=left_s,
             )
-            if self.answer.outcome == "pending" and part_s == left_s:
-                name = self.answer.name
+            if self.response.outcome == "pending" and part_s == left_s:
+                name = self.response.name
                 raise NotFinished([error("change_not_finished", where=name, name=name, timeout_s=f"{timeout_s:g}")])
-        if self.answer.outcome == "failed":
-            raise ChangeFailed(self.answer.problems)
-        return self.answer
+        if self.response.outcome == "failed":
+            raise ChangeFailed(self.response.problems)
+        return self.response
 
 
 class AsyncCluster:
@@ -232,16 +232,14 @@ class AsyncCluster:
         kind: type[V],
         *path: str,
         query: Mapping[str, str] | None = None,
-        answer_limit_s: float = ANSWER_LIMIT_S,
+        timeout_s: float = RESPONSE_TIMEOUT_S,
     ) -> V:
         """Send a GET request to any route, and return the response.
 
         `path` has the parts of the route after `/v1`, and `kind` is the type of the response in `quorate.schema`. The
-        request times out after `answer_limit_s` seconds.
+        request times out after `timeout_s` seconds.
         """
-        return await self._connection.send(
-            "GET", path_of(*path), kind, query=query, limit_s=answer_limit_s, changes=False
-        )
+        return await self._connection.send("GET", path_of(*path), kind, query=query, limit_s=timeout_s, changes=False)
 
     async def change(
         self,
@@ -278,29 +276,29 @@ class AsyncCluster:
         return await self._send_change(request, wait_s)
 
     async def _send_change(self, request: ChangeRequest, wait_s: float | None) -> AsyncChange:
-        answer = await self._connection.send(
+        response = await self._connection.send(
             request.method,
             request.path,
             ChangeResponse,
             query=request.query if wait_s is None else {**request.query, "wait_s": f"{wait_s:g}"},
             body=request.body,
-            limit_s=ANSWER_LIMIT_S + (wait_s or 0.0),
+            limit_s=RESPONSE_TIMEOUT_S + (wait_s or 0.0),
             is_repeatable="change_id" in request.query,
             changes="preview" not in request.query,
         )
-        return AsyncChange(self._connection, request, answer)
+        return AsyncChange(self._connection, request, response)
 
-    async def ask(
+    async def request(
         self,
         kind: type[V],
         method: str,
         *path: str,
         body: Value | Mapping[str, object] | None = None,
         query: Mapping[str, str] | None = None,
-        answer_limit_s: float = ANSWER_LIMIT_S,
+        timeout_s: float = RESPONSE_TIMEOUT_S,
     ) -> V:
         """Send a request to any other route, such as one that creates a token, and return the response.
 
         The request is never retried. `fetch` describes the parameters.
         """
-        return await self._connection.send(method, path_of(*path), kind, query=query, body=body, limit_s=answer_limit_s)
+        return await self._connection.send(method, path_of(*path), kind, query=query, body=body, limit_s=timeout_s)

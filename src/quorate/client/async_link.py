@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator
 
-from quorate.client.answers import Answer, raise_problems
+from quorate.client.answers import Response, raise_problems
 from quorate.client.endpoints import Endpoint
 from quorate.client.links import LineSplitter, Request, losses, transport_options
 from quorate.runtime.http_clients import HttpClient
@@ -18,22 +18,22 @@ class AsyncLink:
         options = transport_options(endpoint)
         self._url, self._http = endpoint.url, HttpClient(**{**options, "tls": options["tls"] or False})
 
-    async def send(self, request: Request) -> Answer:
+    async def send(self, request: Request) -> Response:
         """Send a request, and return the response. Raise LinkLost."""
         with losses():
-            answer = await self._http.send(request.to(self._url))
-        return Answer(answer.status, answer.content)
+            response = await self._http.send(request.to(self._url))
+        return Response(response.status, response.content)
 
     async def lines(self, request: Request) -> AsyncGenerator[bytes]:
         """Yield the lines of a streaming response. Raise LinkLost, Refused or CallFailed."""
         lines = LineSplitter()
         with losses():
-            async with self._http.stream(request.to(self._url)) as answer:
-                async for chunk in answer.aiter_raw():
+            async with self._http.stream(request.to(self._url)) as response:
+                async for chunk in response.aiter_raw():
                     for line in lines.split(chunk):
-                        if answer.is_success:
+                        if response.is_success:
                             yield line
-        raise_problems(Answer(answer.status_code, lines.rest))
+        raise_problems(Response(response.status_code, lines.rest))
 
     async def close(self) -> None:
         """Close the connection."""

@@ -65,9 +65,9 @@ class Change:
         self._change = change
 
     @property
-    def answer(self) -> ChangeResponse:
+    def response(self) -> ChangeResponse:
         """The cluster's latest response about this change."""
-        return self._change.answer
+        return self._change.response
 
     @property
     def preview(self) -> Preview:
@@ -147,7 +147,7 @@ class Cluster:
     unregister_type = _changing(AsyncCluster.unregister_type)
     fetch = _blocking(AsyncCluster.fetch)
     change = _changing(AsyncCluster.change)
-    ask = _blocking(AsyncCluster.ask)
+    request = _blocking(AsyncCluster.request)
 
     def watch(
         self,

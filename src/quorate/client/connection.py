@@ -14,7 +14,7 @@ from collections.abc import AsyncGenerator, Callable, Collection, Iterable, Mapp
 from contextlib import aclosing, asynccontextmanager
 from typing import Final, TypeVar
 
-from quorate.client.answers import Answer, decode_answer, raise_problems
+from quorate.client.answers import Response, decode_response, raise_problems
 from quorate.client.endpoints import Endpoint, endpoints_of, no_connection
 from quorate.client.errors import CallFailed, NoConnection, OutcomeUnknown, Unavailable
 from quorate.client.links import Link, LinkLost, Request
@@ -27,14 +27,14 @@ from quorate.schema.objects import WhoAmI
 
 V = TypeVar("V", bound=Value)
 
-ANSWER_LIMIT_S: Final = 20.0
+RESPONSE_TIMEOUT_S: Final = 20.0
 """The timeout for a response, in seconds. If the caller has the cluster wait for an operation, that time is added."""
 
 FORECAST_TIMEOUT_S: Final = 180.0
 """The timeout for a forecast, in seconds. A forecast simulates every loss, which takes half a minute for 64 nodes
 with 10,000 groups."""
 
-FIRST_ANSWER_LIMIT_S: Final = 5.0
+FIRST_RESPONSE_TIMEOUT_S: Final = 5.0
 """The timeout for a node's first response, in seconds, if there is another node to try."""
 
 RECONNECT_PAUSE_S: Final = 0.5
@@ -64,7 +64,7 @@ class _Node(MutableState, eq=False):
     name: str
     time_s: float
     """The node's Unix time at its first response."""
-    answered_s: float = field(default_factory=time.monotonic)
+    responded_s: float = field(default_factory=time.monotonic)
     """The time of this first response on the local monotonic clock."""
     requests: int = 0
     """The number of requests in flight."""
@@ -141,7 +141,7 @@ class Connection:
         The id contains the time of a node, because the clock of this machine may be wrong.
         """
         node = await self.open()
-        return make_change_id(node.time_s + time.monotonic() - node.answered_s, os.urandom(RANDOM_BYTES))
+        return make_change_id(node.time_s + time.monotonic() - node.responded_s, os.urandom(RANDOM_BYTES))
 
     async def send(
         self,
@@ -151,7 +151,7 @@ class Connection:
         *,
         query: Mapping[str, str] | None = None,
         body: Value | Mapping[str, object] | None = None,
-        limit_s: float = ANSWER_LIMIT_S,
+        limit_s: float = RESPONSE_TIMEOUT_S,
         is_repeatable: bool = False,
         changes: bool = True,
         patience_s: float | None = None,
@@ -168,7 +168,7 @@ class Connection:
             node = await self._reach(attempts)
             try:
                 async with self._using(node):
-                    answer = await node.link.send(request)
+                    response = await node.link.send(request)
             except LinkLost as loss:
                 await self._leave(node)
                 failure: CallFailed = NoConnection([no_connection(str(loss), [node.endpoint])])
@@ -183,15 +183,15 @@ class Connection:
                 attempts.lost.add(node.name)
                 continue
             try:
-                raise_problems(answer)
+                raise_problems(response)
             except Unavailable as problem:
                 attempts.add(problem)
             except OutcomeUnknown as problem:
-                if answer.status != 504 or not is_repeatable:
+                if response.status != 504 or not is_repeatable:
                     raise
                 attempts.add(problem)
             else:
-                return decode_answer(answer, kind)
+                return decode_response(response, kind)
             await self._leave(node)
             attempts.avoided.append(node)
 
@@ -228,7 +228,7 @@ class Connection:
                         if line.startswith(b"id: "):
                             sent_id = line.removeprefix(b"id: ").decode(errors="replace")
                         elif line.startswith(b"data: "):
-                            event = decode_answer(Answer(200, line.removeprefix(b"data: ")), Event)
+                            event = decode_response(Response(200, line.removeprefix(b"data: ")), Event)
                             after = event.id
                             yield event
                         elif not line:
@@ -248,7 +248,7 @@ class Connection:
                 raise RuntimeError("the connection to the cluster is closed")
             if self._node is not None:
                 is_avoided = self._node.name in {node.name for node in attempts.avoided}
-                if not is_avoided and time.monotonic() - self._node.answered_s < MAX_AGE_S:
+                if not is_avoided and time.monotonic() - self._node.responded_s < MAX_AGE_S:
                     return self._node
                 await self._leave(self._node)
             if len(attempts.avoided) < MAX_REFUSING_NODES:
@@ -270,7 +270,7 @@ class Connection:
         """Return a new connection to the first node that responds and is not avoided."""
         skipped, names = {node.endpoint.words for node in avoided}, {node.name for node in avoided}
         endpoints = [endpoint for endpoint in self._endpoints if endpoint.words not in skipped]
-        timeout_s = FIRST_ANSWER_LIMIT_S if len(endpoints) > 1 else ANSWER_LIMIT_S
+        timeout_s = FIRST_RESPONSE_TIMEOUT_S if len(endpoints) > 1 else RESPONSE_TIMEOUT_S
         why, cause, unknown = "no other node", None, ""
         for endpoint in endpoints:
             if endpoint.socket is not None and not endpoint.socket.exists():
@@ -278,8 +278,8 @@ class Connection:
                 continue
             link = self._link_type(endpoint)
             try:
-                answer = await link.send(Request(method="GET", path="/v1/me", timeout_s=timeout_s))
-                me = _who_am_i(answer, endpoint)
+                response = await link.send(Request(method="GET", path="/v1/me", timeout_s=timeout_s))
+                me = _who_am_i(response, endpoint)
                 if me.node not in names:
                     await self._learn(endpoint, me, link)
                     if me.outdated is not None and self._on_outdated is not None:
@@ -301,7 +301,7 @@ class Connection:
 
         async def post(path: str, body: Value) -> bytes:
             try:
-                request = Request(method="POST", path=path, content=encode(body), timeout_s=ANSWER_LIMIT_S)
+                request = Request(method="POST", path=path, content=encode(body), timeout_s=RESPONSE_TIMEOUT_S)
                 return (await link.send(request)).content
             except LinkLost as loss:
                 raise OSError(str(loss)) from loss
@@ -333,12 +333,12 @@ class Connection:
         node.is_left = True
 
 
-def _who_am_i(answer: Answer, endpoint: Endpoint) -> WhoAmI:
+def _who_am_i(response: Response, endpoint: Endpoint) -> WhoAmI:
     """Decode a node's response to `GET /v1/me`.
 
     If the node refuses it, the actual request will be refused too, and that response will say why.
     """
     try:
-        return decode(answer.content, WhoAmI, "answer")
+        return decode(response.content, WhoAmI, "answer")
     except Damaged:
         return WhoAmI(name="", role="", node=endpoint.words)

@@ -53,9 +53,9 @@ def _root() -> Path:
 
 def find_endpoints(given: str = "") -> list[Endpoint]:
     """Return the endpoints in the order in which to try them. Raise NoConnection if no endpoint is known."""
-    asked = given or os.environ.get(ENDPOINT_ENVIRONMENT, "")
-    if asked:
-        return [_parse_endpoint(asked)]
+    requested = given or os.environ.get(ENDPOINT_ENVIRONMENT, "")
+    if requested:
+        return [_parse_endpoint(requested)]
     local = local_socket(given)
     if local is not None and local.exists():
         return [Endpoint("http://local", socket=local)]

@@ -6,20 +6,20 @@ import contextlib
 import ssl
 from typing import Final, TypeVar
 
-from quorate.client.answers import Answer, decode_answer, raise_problems
+from quorate.client.answers import Response, decode_response, raise_problems
 from quorate.client.errors import NoConnection, OutcomeUnknown
 from quorate.client.links import CONNECT_TIMEOUT_S
 from quorate.model.base import Value, encode
 from quorate.model.problems import error
 from quorate.runtime.direct_http import DirectHttpClient
-from quorate.runtime.http_requests import HttpRequest, NoAnswer
+from quorate.runtime.http_requests import HttpRequest, NoResponse
 
 NODE_CERTIFICATE_NAME: Final = "localhost"
 """The name for which the certificate of every node is valid. The certificate of a witness host is not valid for it."""
 
-ANSWER_LIMIT_S: Final = 20.0
+RESPONSE_TIMEOUT_S: Final = 20.0
 
-FIRST_ANSWER_BYTES: Final = 4 << 20
+MAX_RESPONSE_BYTES: Final = 4 << 20
 """The maximum size of the response to a joining machine. It contains the keys and the nodes of the cluster."""
 
 V = TypeVar("V", bound=Value)
@@ -34,19 +34,19 @@ def post_once(url: str, tls: ssl.SSLContext, path: str, body: Value, kind: type[
     request = HttpRequest(
         "POST",
         url + path,
-        timeout_s=2 * CONNECT_TIMEOUT_S + ANSWER_LIMIT_S,
+        timeout_s=2 * CONNECT_TIMEOUT_S + RESPONSE_TIMEOUT_S,
         connect_s=CONNECT_TIMEOUT_S,
-        max_bytes=FIRST_ANSWER_BYTES,
+        max_bytes=MAX_RESPONSE_BYTES,
         body=encode(body),
         server_name=server_name,
     )
     try:
         with contextlib.closing(DirectHttpClient(tls)) as http:
-            answer = http.send(request)
-    except NoAnswer as problem:
+            response = http.send(request)
+    except NoResponse as problem:
         if problem.was_sent:
             raise OutcomeUnknown([error("answer_lost", receiver=url, problem=problem)]) from problem
         raise NoConnection([error("no_connection", where="endpoint", endpoints=url, problem=problem)]) from problem
-    whole = Answer(answer.status, answer.content)
+    whole = Response(response.status, response.content)
     raise_problems(whole)
-    return decode_answer(whole, kind)
+    return decode_response(whole, kind)

@@ -20,14 +20,14 @@ from quorate.client.errors import NoConnection, OutcomeUnknown
 from quorate.client.first_request import NODE_CERTIFICATE_NAME, post_once
 from quorate.client.links import CONNECT_TIMEOUT_S
 from quorate.model.base import Value
-from quorate.model.enrolment import ADD_EVICT_DELAY, EnrolmentAnswer, EnrolmentRequest
+from quorate.model.enrolment import ADD_EVICT_DELAY, EnrolmentRequest, EnrolmentResponse
 from quorate.model.problems import Refused, error
-from quorate.model.quorum.witness_host import WitnessAnswer, WitnessRequest
+from quorate.model.quorum.witness_host import WitnessRequest, WitnessResponse
 from quorate.runtime.tls_socket import TlsSocket
 from quorate.wire.join_token import JoinToken
 
 V = TypeVar("V", bound=Value)
-ASK_AGAIN_S: Final = 1.0
+RETRY_DELAY_S: Final = 1.0
 """The delay between attempts to join, in seconds, if this machine tried too soon after an eviction."""
 
 
@@ -35,14 +35,14 @@ class _UnknownAuthority(OSError):
     """Raised if the responding node belongs to another cluster, or if its cluster has newer keys than the token."""
 
 
-def enrol(token: JoinToken, request: EnrolmentRequest) -> EnrolmentAnswer:
+def enrol(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
     """Request to join the token's cluster as a node. Raise Refused or CallFailed."""
-    return _ask(token, "/v1/join", request, EnrolmentAnswer)
+    return _send(token, "/v1/join", request, EnrolmentResponse)
 
 
-def enrol_witness(token: JoinToken, request: WitnessRequest) -> WitnessAnswer:
+def enrol_witness(token: JoinToken, request: WitnessRequest) -> WitnessResponse:
     """Request to join the token's cluster as its witness host. Raise Refused or CallFailed."""
-    return _ask(token, "/v1/witness-join", request, WitnessAnswer)
+    return _send(token, "/v1/witness-join", request, WitnessResponse)
 
 
 class _NotValidNow(OSError):
@@ -53,7 +53,7 @@ class _NotValidNow(OSError):
         self.problem = error("clock_outside_certificate", where="clock", now=now, begin=begin, end=end)
 
 
-def _ask(token: JoinToken, path: str, request: Value, answer_type: type[V]) -> V:
+def _send(token: JoinToken, path: str, request: Value, response_type: type[V]) -> V:
     """Send the request to the first node of the token that responds.
 
     First fetch the CA of every node. If the nodes disagree, one of them may have been evicted. This machine could then
@@ -61,12 +61,12 @@ def _ask(token: JoinToken, path: str, request: Value, answer_type: type[V]) -> V
     """
     with ThreadPoolExecutor(len(token.endpoints) or 1) as threads:
         found = list(threads.map(partial(_find_authority, token.fingerprint), token.endpoints))
-    asked = tuple(zip(token.endpoints, found, strict=True))
-    why = [f"{host}:{port}: {problem}" for (host, port), problem in asked if isinstance(problem, OSError)]
+    results = tuple(zip(token.endpoints, found, strict=True))
+    why = [f"{host}:{port}: {problem}" for (host, port), problem in results if isinstance(problem, OSError)]
     if any(isinstance(one, _UnknownAuthority) for one in found):
-        command = "quorate token create" + (" --witness" if answer_type is WitnessAnswer else "")
+        command = "quorate token create" + (" --witness" if response_type is WitnessResponse else "")
         raise NoConnection([error("token_outdated", where="token", problems="; ".join(why), command=command)])
-    for (host, port), authority in asked:
+    for (host, port), authority in results:
         if isinstance(authority, OSError):
             continue
         url = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
@@ -74,7 +74,7 @@ def _ask(token: JoinToken, path: str, request: Value, answer_type: type[V]) -> V
         context.sslsocket_class = TlsSocket
         context.load_verify_locations(cadata=authority)
         try:
-            return post_once(url, context, path, request, answer_type, server_name=NODE_CERTIFICATE_NAME)
+            return post_once(url, context, path, request, response_type, server_name=NODE_CERTIFICATE_NAME)
         except NoConnection as problem:
             why.append(f"{host}:{port}: {problem}")
         except OutcomeUnknown as problem:
@@ -139,7 +139,7 @@ def _server_chain(tls: ssl.SSLSocket) -> list[bytes]:
 
 def enrol_with_retry(
     token: JoinToken, request: EnrolmentRequest, say: Callable[[str], None], pause: Callable[[float], None]
-) -> EnrolmentAnswer:
+) -> EnrolmentResponse:
     """Call `enrol`, and retry while the delay after a recent eviction lasts. Raise Refused or CallFailed."""
     reported = False
     while True:
@@ -151,4 +151,4 @@ def enrol_with_retry(
             if not reported:
                 say(f"waiting: {refused.problems[0].what}")
             reported = True
-        pause(ASK_AGAIN_S)
+        pause(RETRY_DELAY_S)

@@ -12,17 +12,17 @@ import time
 from collections.abc import AsyncGenerator, Iterator, Mapping
 from typing import Any, Final, Protocol
 
-from quorate.client.answers import Answer, raise_problems
+from quorate.client.answers import Response, raise_problems
 from quorate.client.endpoints import Endpoint
 from quorate.client.errors import UNKNOWN_KEY
 from quorate.model.base import LocalValue
 from quorate.runtime.direct_http import DirectHttpClient
-from quorate.runtime.http_requests import HttpRequest, NoAnswer
+from quorate.runtime.http_requests import HttpRequest, NoResponse
 
 CONNECT_TIMEOUT_S: Final = 3.0
 TRANSFER_TIMEOUT_S: Final = 600.0
 """The timeout for transferring a response once it has started. A backup can be large, and the network slow."""
-ANSWER_LIMIT_BYTES: Final = 1 << 30
+MAX_RESPONSE_BYTES: Final = 1 << 30
 LINE_LIMIT_BYTES: Final = 16 << 20
 
 KEEP_ALIVE: Final = (
@@ -56,7 +56,7 @@ class Request(LocalValue, kw_only=True):
             timeout_s=self.timeout_s + TRANSFER_TIMEOUT_S,
             connect_s=CONNECT_TIMEOUT_S,
             silence_s=self.timeout_s,
-            max_bytes=ANSWER_LIMIT_BYTES,
+            max_bytes=MAX_RESPONSE_BYTES,
             query=self.query,
             headers=self.headers,
             body=self.content,
@@ -81,7 +81,7 @@ class Link(Protocol):
 
     def __init__(self, endpoint: Endpoint) -> None: ...
 
-    async def send(self, request: Request) -> Answer:
+    async def send(self, request: Request) -> Response:
         """Send a request, and return the response. Raise LinkLost."""
         ...
 
@@ -105,11 +105,11 @@ class BlockingLink:
     def __init__(self, endpoint: Endpoint) -> None:
         self._url, self._http = endpoint.url, DirectHttpClient(**transport_options(endpoint))
 
-    async def send(self, request: Request) -> Answer:
+    async def send(self, request: Request) -> Response:
         """Send a request, and return the response. Raise LinkLost."""
         with losses():
-            answer = self._http.send(request.to(self._url))
-        return Answer(answer.status, answer.content)
+            response = self._http.send(request.to(self._url))
+        return Response(response.status, response.content)
 
     async def lines(self, request: Request) -> AsyncGenerator[bytes]:
         """Yield the lines of a streaming response. Raise LinkLost, Refused or CallFailed."""
@@ -119,7 +119,7 @@ class BlockingLink:
                 for line in lines.split(chunk):
                     if status == 200:
                         yield line
-        raise_problems(Answer(status, lines.rest))
+        raise_problems(Response(status, lines.rest))
 
     async def close(self) -> None:
         """Close the connection."""
@@ -142,19 +142,19 @@ class LineSplitter:
         """The bytes after the last line feed. An error response has no line feed, so it ends up here."""
 
     def split(self, chunk: bytes) -> list[bytes]:
-        """Return the lines that are complete with this chunk. Raise NoAnswer if a line is too long."""
+        """Return the lines that are complete with this chunk. Raise NoResponse if a line is too long."""
         *lines, self.rest = (self.rest + chunk).split(b"\n")
         if len(self.rest) > LINE_LIMIT_BYTES:
-            raise NoAnswer(f"a line of the response is longer than {LINE_LIMIT_BYTES} bytes")
+            raise NoResponse(f"a line of the response is longer than {LINE_LIMIT_BYTES} bytes")
         return lines
 
 
 @contextlib.contextmanager
 def losses() -> Iterator[None]:
-    """Convert `NoAnswer` into `LinkLost`."""
+    """Convert `NoResponse` into `LinkLost`."""
     try:
         yield
-    except NoAnswer as problem:
+    except NoResponse as problem:
         is_silent = problem.was_sent and problem.is_late
         raise LinkLost(str(problem), was_sent=problem.was_sent, is_silent=is_silent) from problem
 

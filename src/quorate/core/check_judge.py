@@ -22,7 +22,7 @@ class CheckJudge:
         self._good_since_s: float | None = None
         self._began_at_revision = 0
 
-    def is_asked(self) -> bool:
+    def needs_recheck(self) -> bool:
         """Return True if an attempt is due now, because the check has failed on another node since the last one."""
         passes = self._result is not None and self._result.state == "passed"
         return passes and self._newest_failure() > self._began_at_revision

@@ -56,18 +56,18 @@ def missed_step(change: KeyChange, progress: KeyStatus) -> bool:
 
 
 def keys_to_take(
-    held: NodeKeys, answers: Mapping[int, NodeKeys], others: int, *, works: bool = False
+    held: NodeKeys, responses: Mapping[int, NodeKeys], others: int, *, works: bool = False
 ) -> NodeKeys | None:
     """Return the newer keys that a node should adopt from other nodes; None if it needs none.
 
-    `held` are the node's own keys. `answers` are the keys that other nodes have sent, by node number, and `others` is
+    `held` are the node's own keys. `responses` are the keys that other nodes have sent, by node number, and `others` is
     the number of all other nodes.
 
     A node that responded may have been evicted. So if the newer keys are incompatible with each other, more than half
     of the other nodes must agree. The same is required if the store works with the current keys (`works`). Otherwise
     raise `KeysContradict`.
     """
-    newer = {node: one for node, one in answers.items() if age(one) > age(held)}
+    newer = {node: one for node, one in responses.items() if age(one) > age(held)}
     if all(_accept_each_other(held, one) for one in newer.values()):
         return None  # the node can still reach the others with the keys that it has
     sides = [[node for node, other in newer.items() if _accept_each_other(one, other)] for one in newer.values()]

@@ -115,7 +115,7 @@ def lease_choices(view: ClusterView) -> tuple[LeaseChoice, ...]:
     )
 
 
-def open_lease_question(view: ClusterView, new: ResourceSpec | None = None) -> list[Problem]:
+def lease_choice_warnings(view: ClusterView, new: ResourceSpec | None = None) -> list[Problem]:
     """Return a warning if the cluster has a disk resource, and `lease_ms` has not been chosen.
 
     With `new`, warn only if that resource is the first disk.

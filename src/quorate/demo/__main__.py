@@ -88,7 +88,7 @@ class ThreeNodes(WebServerDemo):
         time.sleep(SILENCE_S)
         scenario.lab.heal()
         scenario.until("the web server responds again", lambda: bool(scenario.answering()))
-        scenario.until("the database responds again", lambda: not scenario.ask("status")["problems"])
+        scenario.until("the database responds again", lambda: not scenario.cli_json("status")["problems"])
         return began_s
 
     def _crash(self) -> float:

@@ -59,7 +59,7 @@ class Demo:
 
     def read_takeover_bound(self) -> None:
         """Compute and print the maximum downtime after a node failure."""
-        bound_s = self.scenario.ask("status").get("takeover_bound_s")
+        bound_s = self.scenario.cli_json("status").get("takeover_bound_s")
         bound_ms = (bound_s if isinstance(bound_s, float) else 0.0) * 1000
         self.bound_ms = bound_ms + SLACK_MS
         self.say(f"all nodes are up; if a node fails, its groups start on another node after at most {bound_ms:.0f} ms")

@@ -39,7 +39,7 @@ SOURCE: Final = Path(__file__).resolve().parents[3]
 TUTORIAL: Final = "docs/howto/write-a-resource-type.md"
 DATA: Final = f"{SHARED_POINT}/database"
 COMMAND_TIMEOUT_S: Final = 120.0
-ALL_ANSWER_LIMIT_S: Final = 60.0
+RECOVERY_TIMEOUT_S: Final = 60.0
 
 PREPARE: Final = read_script(__file__, "prepare-machine", SHARED_POINT=SHARED_POINT, AGENT=AGENT)
 
@@ -131,7 +131,7 @@ class Services(Demo):
             SERVICES,
             self.bound_ms,
         )
-        fenced = self.scenario.ask("node", "show", "node2")["proof"] == "fenced"
+        fenced = self.scenario.cli_json("node", "show", "node2")["proof"] == "fenced"
         self.check("the disks moved after the fence device had confirmed that node2 is off", held=fenced)
         self._power_on("node2")
         owner = self._owners()[WEB.group]
@@ -226,8 +226,8 @@ class Services(Demo):
         began_s = act()
         self.scenario.until(
             "all services respond again",
-            lambda: all(self._answers_since(service, began_s) for service in services),
-            ALL_ANSWER_LIMIT_S,
+            lambda: all(self._has_recovered(service, began_s) for service in services),
+            RECOVERY_TIMEOUT_S,
         )
         after = self._owners()
         for service in services:
@@ -283,14 +283,14 @@ class Services(Demo):
     def _probes(self, service: Service) -> list[outages.Probe]:
         return outages.read(self._record(service))
 
-    def _answers_since(self, service: Service, began_s: float) -> bool:
+    def _has_recovered(self, service: Service, began_s: float) -> bool:
         """Return True if the service responds, and any failure since this time is over or had no effect."""
         probes = outages.between(self._probes(service), began_s * 1000, boot_time_s() * 1000)
         return len(probes) > 20 and all(probe.ok for probe in probes[-5:])
 
     def _owners(self) -> dict[str, str]:
         """Return the name of each group's owner."""
-        groups = self.scenario.ask("group", "list")["groups"]
+        groups = self.scenario.cli_json("group", "list")["groups"]
         assert isinstance(groups, list)
         return {str(group["name"]): str(group["owner"]) for group in groups}
 

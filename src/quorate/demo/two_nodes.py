@@ -94,7 +94,7 @@ class TwoNodes(WebServerDemo):
 
         title = f"{owner} loses power too; {other} has older data, and starts alone"
         self.step(title, start, max_outage_ms=COLD_MS)
-        groups = str(self.scenario.ask("group", "list"))
+        groups = str(self.scenario.cli_json("group", "list"))
         self.check(
             f"the group that was created while {other} was off still exists", held="written-while-away" in groups
         )
@@ -116,12 +116,12 @@ class TwoNodes(WebServerDemo):
 
     def holder(self) -> str:
         """Return the name of the node that controls the quorum storage."""
-        return str(self.scenario.ask("quorum", "show")["holder"])
+        return str(self.scenario.cli_json("quorum", "show")["holder"])
 
     def up(self) -> set[str]:
         """Return the names of the nodes that are up, according to any node that responds."""
         try:
-            nodes = self.scenario.ask("node", "list")["nodes"]
+            nodes = self.scenario.cli_json("node", "list")["nodes"]
         except LabError:
             return set()
         assert isinstance(nodes, list)

@@ -35,19 +35,19 @@ class Element(Tracked):
         super().__init__(line)
         self.tag, self.parent = tag, parent
         self.children: list[Element] = []
-        self._attributes, self._asked = attributes, set(WITHOUT_EFFECT)
+        self._attributes, self._read = attributes, set(WITHOUT_EFFECT)
         if tag in CONTAINERS:
             self.accept()
 
     def take(self, name: str, default: str = "") -> str:
         """Return an attribute and mark it as read. The caller must handle every possible value."""
-        self._asked.add(name)
+        self._read.add(name)
         return self._attributes.get(name, default)
 
     def allow(self, name: str, *values: str) -> None:
         """Mark an attribute as read if it has one of these values. Any other value is reported."""
         if self._attributes.get(name) in values:
-            self._asked.add(name)
+            self._read.add(name)
 
     def all(self, *tags: str) -> list[Element]:
         """Return the children with one of these tags."""
@@ -89,7 +89,7 @@ class Element(Tracked):
 
     def unread_details(self) -> list[str]:
         """Return the attributes that were neither taken nor allowed."""
-        return [_shown(name, value) for name, value in self._attributes.items() if name not in self._asked]
+        return [_shown(name, value) for name, value in self._attributes.items() if name not in self._read]
 
 
 def _shown(name: str, value: str) -> str:

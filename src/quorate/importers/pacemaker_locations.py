@@ -78,17 +78,17 @@ def _add_location(drafts: Drafts, constraint: Element, member: Member, attribute
 
 def _add_attributes(drafts: Drafts, rule: Element, attributes: NodeAttributes, group: DraftGroup | None) -> None:
     """Convert an attribute-based ban into a group label. `group` is None for replicas, which use possible owners."""
-    asked, nodes = attributes.asked_by(rule), attributes.nodes_of(rule)
-    if not asked or nodes is None or rule.state == "closed":
+    referenced, nodes = attributes.referenced_by(rule), attributes.nodes_of(rule)
+    if not referenced or nodes is None or rule.state == "closed":
         return
     if group is not None and (label := attributes.label_of(rule, nodes)):
         group.need("needs_labels", label)
         group.unlabelled.update(nodes)
         result = f"label {label}"
     else:
-        drafts.report.differs(rule, warning("import_rule_nodes", name=rule.holder, attributes=", ".join(asked)))
+        drafts.report.differs(rule, warning("import_rule_nodes", name=rule.holder, attributes=", ".join(referenced)))
         result = "the names of nodes in possible_owners or preferred_owners"
-    for pair in (pairs[name] for pairs in attributes.stored.values() for name in asked if name in pairs):
+    for pair in (pairs[name] for pairs in attributes.stored.values() for name in referenced if name in pairs):
         drafts.report.carried(pair.part, result)
 
 
@@ -107,7 +107,7 @@ def _scores(drafts: Drafts, constraint: Element, attributes: NodeAttributes) -> 
         chosen, score = attributes.nodes_of(rule), read_score(rule.take("score"))
         if chosen is None or score is None:
             drafts.report.left_out(rule, warning("import_attribute_rule", name=constraint.title))
-        elif not chosen and not attributes.asked_by(rule):
+        elif not chosen and not attributes.referenced_by(rule):
             drafts.report.left_out(rule, warning("import_constraint_unclear", name=constraint.title, missing="a node"))
         else:
             found += [(node, score, rule.take("role", role)) for node in chosen]

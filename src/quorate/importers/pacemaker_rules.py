@@ -84,10 +84,10 @@ class NodeAttributes(MutableState):
         found = {node: self._holds(rule, node, {}) for node in self.stored}
         return None if None in found.values() else [node for node, holds in found.items() if holds]
 
-    def asked_by(self, rule: Element) -> list[str]:
+    def referenced_by(self, rule: Element) -> list[str]:
         """Return the names of the stored attributes that a rule tests."""
-        asked = {one.take("attribute") for one in rule.walk() if one.tag == "expression"}
-        return sorted(name for name in asked if any(name in pairs for pairs in self.stored.values()))
+        referenced = {one.take("attribute") for one in rule.walk() if one.tag == "expression"}
+        return sorted(name for name in referenced if any(name in pairs for pairs in self.stored.values()))
 
     def label_of(self, rule: Element, banned: list[str]) -> str:
         """Return a label if a rule bans exactly the nodes that lack one attribute value, or else ""."""
@@ -103,7 +103,7 @@ class NodeAttributes(MutableState):
     def _holds(self, rule: Element, node: str, more: Mapping[str, str]) -> bool | None:
         combine = {"and": all, "or": any}.get(rule.take("boolean-op", "and"))
         values = {name: pair.value for name, pair in self.stored[node].items()} | {"#uname": node, "#kind": "cluster"}
-        known = {*values, *more, *self.asked_by(rule)}
+        known = {*values, *more, *self.referenced_by(rule)}
         results = [
             self._holds(one, node, more) if one.tag == "rule" else _compare(one, {**values, **more}, known)
             for one in rule.children

@@ -41,7 +41,7 @@ class Probe:
         return self.result == "ok"
 
     @property
-    def answered_ms(self) -> float:
+    def completed_ms(self) -> float:
         """Return the boot time, in milliseconds, at which this probe's result was known."""
         return self.sent_ms + self.latency_ms
 
@@ -97,7 +97,7 @@ def outages(probes: Iterable[Probe], threshold_ms: float = THRESHOLD_MS) -> list
     recoveries: list[Probe | None] = [None]
     for probe in reversed(served[1:]):
         best = recoveries[-1]
-        recoveries.append(probe if best is None or probe.answered_ms <= best.answered_ms else best)
+        recoveries.append(probe if best is None or probe.completed_ms <= best.completed_ms else best)
     recoveries.reverse()
     found: list[tuple[Probe, Probe | None]] = []
     for last, recovery in zip(served, recoveries, strict=True):
@@ -106,7 +106,7 @@ def outages(probes: Iterable[Probe], threshold_ms: float = THRESHOLD_MS) -> list
         if _end_ms(ordered, recovery) - last.sent_ms <= threshold_ms:
             continue
         previous = found[-1][1] if found else None
-        if found and (previous is None or previous.answered_ms > last.sent_ms):
+        if found and (previous is None or previous.completed_ms > last.sent_ms):
             # This outage overlaps the previous one, so merge them.
             found[-1] = (found[-1][0], recovery)
         else:
@@ -115,7 +115,7 @@ def outages(probes: Iterable[Probe], threshold_ms: float = THRESHOLD_MS) -> list
 
 
 def _end_ms(ordered: Sequence[Probe], recovery: Probe | None) -> float:
-    return recovery.answered_ms if recovery is not None else max(probe.answered_ms for probe in ordered)
+    return recovery.completed_ms if recovery is not None else max(probe.completed_ms for probe in ordered)
 
 
 def _outage(ordered: Sequence[Probe], last: Probe, recovery: Probe | None) -> Outage:
@@ -153,25 +153,25 @@ def both_active(probes: Iterable[Probe]) -> list[BothActive]:
         if probe.ok and probe.node:
             by_node.setdefault(probe.node, []).append(probe)
     proofs = [
-        BothActive(probe.answered_ms, node, other)
-        for other, answers in by_node.items()
-        for begin_ms, end_ms in _active_periods(answers)
+        BothActive(probe.completed_ms, node, other)
+        for other, responses in by_node.items()
+        for begin_ms, end_ms in _active_periods(responses)
         for node, others in by_node.items()
         if node != other
         for probe in others
-        if begin_ms <= probe.sent_ms and probe.answered_ms <= end_ms
+        if begin_ms <= probe.sent_ms and probe.completed_ms <= end_ms
     ]
     return sorted(proofs, key=lambda proof: proof.at_ms)
 
 
-def _active_periods(answers: Sequence[Probe]) -> list[tuple[float, float]]:
+def _active_periods(responses: Sequence[Probe]) -> list[tuple[float, float]]:
     """Return the periods in which the node that sent these responses was certainly active."""
     periods: list[tuple[float, float]] = []
-    begin_ms = answers[0].answered_ms
-    for earlier, later in pairwise(answers):
-        begin_ms = min(begin_ms, earlier.answered_ms)
+    begin_ms = responses[0].completed_ms
+    for earlier, later in pairwise(responses):
+        begin_ms = min(begin_ms, earlier.completed_ms)
         if later.sent_ms - earlier.sent_ms > ACTIVE_GAP_MS:
             periods.append((begin_ms, earlier.sent_ms))
-            begin_ms = later.answered_ms
-    periods.append((min(begin_ms, answers[-1].answered_ms), answers[-1].sent_ms))
+            begin_ms = later.completed_ms
+    periods.append((min(begin_ms, responses[-1].completed_ms), responses[-1].sent_ms))
     return periods

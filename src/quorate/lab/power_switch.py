@@ -42,7 +42,7 @@ def power_switch(lab: Lab, power_off: Callable[[str], object]) -> Iterator[None]
         def handle(self) -> None:
             action, _, name = self.rfile.readline().decode().strip().partition(" ")
             try:
-                self.wfile.write(_answer(lab, power_off, action, name).encode())
+                self.wfile.write(_handle_request(lab, power_off, action, name).encode())
             except LabError as problem:
                 self.wfile.write(str(problem).encode())
 
@@ -57,7 +57,7 @@ def power_switch(lab: Lab, power_off: Callable[[str], object]) -> Iterator[None]
             Path(path).unlink()
 
 
-def _answer(lab: Lab, power_off: Callable[[str], object], action: str, name: str) -> str:
+def _handle_request(lab: Lab, power_off: Callable[[str], object], action: str, name: str) -> str:
     """Execute a fence agent's request. Return the machine's power state."""
     if action == "monitor":
         return "on"

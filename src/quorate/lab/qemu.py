@@ -119,26 +119,26 @@ def set_failing(own: Path, disk: str, *, failing: bool, running: bool) -> None:
     mark.touch() if failing else mark.unlink(missing_ok=True)
     if running:
         below = f"{disk}-{'failing' if failing else 'file'}"
-        ask(own, "blockdev-reopen", options=[{"driver": "raw", "node-name": disk, "file": below}])
+        qmp_command(own, "blockdev-reopen", options=[{"driver": "raw", "node-name": disk, "file": below}])
 
 
-def ask(own: Path, name: str, /, **arguments: object) -> dict[str, Any]:
+def qmp_command(own: Path, name: str, /, **arguments: object) -> dict[str, Any]:
     """Send a QMP command to the machine whose directory is `own`, and return the result. Raises LabError."""
-    answer: dict[str, Any] = {}
+    response: dict[str, Any] = {}
     try:
         with socket.socket(socket.AF_UNIX) as monitor, monitor.makefile() as lines:
             monitor.settimeout(MONITOR_TIMEOUT_S)
             monitor.connect(str(own / "monitor"))
             for request in ({"execute": "qmp_capabilities"}, {"execute": name, "arguments": arguments}):
                 monitor.sendall(json.dumps(request).encode())
-                answers = (line for line in map(json.loads, lines) if "return" in line or "error" in line)
-                answer = next(answers, {"error": {"desc": "QEMU has exited"}})
+                responses = (line for line in map(json.loads, lines) if "return" in line or "error" in line)
+                response = next(responses, {"error": {"desc": "QEMU has exited"}})
     except OSError as problem:
-        answer = {"error": {"desc": problem}}
-    if "error" in answer:
-        problem_text, log = answer["error"]["desc"], own / CONSOLE_LOG
+        response = {"error": {"desc": problem}}
+    if "error" in response:
+        problem_text, log = response["error"]["desc"], own / CONSOLE_LOG
         raise LabError("lab_command_failed", command=name, machine=own.name, problem=problem_text, log=log)
-    return dict(answer["return"])
+    return dict(response["return"])
 
 
 def _shared_time(directory: Path) -> str:

@@ -75,18 +75,18 @@ class Scenario:
             raise LabError("lab_command_failed", command=command, machine=name, problem=error_text(done), log=log)
         return done.stdout
 
-    def ask(self, *words: str) -> dict[str, object]:
+    def cli_json(self, *words: str) -> dict[str, object]:
         """Run a `quorate` command with `--json` on any running node, and return the decoded output."""
         problems: list[str] = []
         for machine in self.lab.plan.node_machines:
             if self.lab.backend.is_on(machine) and not self.lab.backend.is_frozen(machine):
                 try:
-                    answer = json.loads(self.cli(machine.name, *words, "--json"))
+                    output = json.loads(self.cli(machine.name, *words, "--json"))
                 except (LabError, ValueError) as problem:
                     problems.append(str(problem))
                     continue
-                if isinstance(answer, dict):
-                    return answer
+                if isinstance(output, dict):
+                    return output
         raise LabError("lab_silent", command=" ".join(words), problems="; ".join(problems) or "no node is on")
 
     def until(self, what: str, holds: Callable[[], bool], timeout_s: float = 30.0, *, eager: bool = False) -> None:
@@ -118,15 +118,15 @@ class Scenario:
 
         A lab uses the shipped defaults, so a node's third failure within an hour would quarantine it.
         """
-        nodes = decode(encode(self.ask("node", "list")), NodeList).nodes
+        nodes = decode(encode(self.cli_json("node", "list")), NodeList).nodes
         if failed := [node.name for node in nodes if node.failures]:
-            self.ask("cluster", "resume-failover")
+            self.cli_json("cluster", "resume-failover")
         for name in failed:
-            self.ask("node", "resume", "--from-quarantine", name)
+            self.cli_json("node", "resume", "--from-quarantine", name)
 
     def allow_repeated_failures(self) -> None:
         """Disable quarantine and the expulsion limit, for a test that fails the same nodes repeatedly."""
-        self.ask("cluster", "set", "quarantine_threshold=0", "expulsion_limit=0")
+        self.cli_json("cluster", "set", "quarantine_threshold=0", "expulsion_limit=0")
 
     @property
     def voters(self) -> int:
@@ -136,7 +136,7 @@ class Scenario:
     def all_vote(self, count: int) -> bool:
         """Return True if exactly `count` voters are up, and no node waits to be admitted."""
         try:
-            status = self.ask("status")
+            status = self.cli_json("status")
         except LabError:
             return False
         store, nodes = status.get("store"), status.get("nodes")
@@ -180,7 +180,7 @@ class Scenario:
 
     def owner(self) -> Machine:
         """Return the machine that owns the group, according to the cluster."""
-        return self.lab.machine(str(self.ask("group", "show", GROUP)["owner"]))
+        return self.lab.machine(str(self.cli_json("group", "show", GROUP)["owner"]))
 
     def wait_online(self, since_s: float, timeout_s: float = 20.0) -> None:
         """Wait until a node reports that the group came online after `since_s`."""

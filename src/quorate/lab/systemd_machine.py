@@ -82,17 +82,17 @@ def wait_for_boot(command: list[str], timeout_s: float) -> str:
     # Enter the machine anew for each query. A process that enters while `start` changes the root directory can keep the
     # previous root, and would never find systemd.
     words = (*command, "systemctl", "is-system-running", "--wait")
-    deadline_s, answer = time.monotonic() + timeout_s, "none"
+    deadline_s, output = time.monotonic() + timeout_s, "none"
     with contextlib.suppress(subprocess.TimeoutExpired):
         while (left_s := deadline_s - time.monotonic()) > 0:
             done = subprocess.run(words, capture_output=True, text=True, timeout=left_s, check=False)
             if done.stdout.strip() in {"running", "degraded"}:
                 return ""
-            answer = " ".join((done.stdout + done.stderr).split())
-            if answer.startswith("nsenter: cannot open"):  # the machine has exited
-                return answer
+            output = " ".join((done.stdout + done.stderr).split())
+            if output.startswith("nsenter: cannot open"):  # the machine has exited
+                return output
             time.sleep(BOOT_CHECK_INTERVAL_S)
-    return f"systemd has not started all units within {timeout_s:.0f} s (its last response: {answer})"
+    return f"systemd has not started all units within {timeout_s:.0f} s (its last response: {output})"
 
 
 def _install(machine: str, root: Path, *, with_quorate: bool) -> None:

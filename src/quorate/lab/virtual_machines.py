@@ -83,7 +83,7 @@ class VirtualMachines(Namespaces):
     def wait_for_boot(self, machine: Machine) -> None:
         """Wait until systemd has started all units of a node. Raises LabError."""
         timeout_s = BOOT_TIMEOUT_S * self._hardware.slow
-        deadline_s, answer = time.monotonic() + timeout_s, "none"
+        deadline_s, output = time.monotonic() + timeout_s, "none"
         while (left_s := deadline_s - time.monotonic()) > 0:
             words = ("systemctl", "is-system-running", "--wait")
             try:
@@ -92,9 +92,9 @@ class VirtualMachines(Namespaces):
                 break
             if done.stdout.strip() in {"running", "degraded"}:
                 return
-            answer = error_text(done)
+            output = error_text(done)
             time.sleep(1.0)  # the machine cannot signal that sshd is listening
-        problem = f"it has not booted within {timeout_s:.0f} s (the last response: {answer})"
+        problem = f"it has not booted within {timeout_s:.0f} s (the last response: {output})"
         raise self._not_started(machine, problem)
 
     @override
@@ -109,14 +109,14 @@ class VirtualMachines(Namespaces):
         """Return True if the machine is paused."""
         if not machine.number:
             return super().is_frozen(machine)
-        return self.is_on(machine) and not qemu.ask(self._directory / machine.name, "query-status")["running"]
+        return self.is_on(machine) and not qemu.qmp_command(self._directory / machine.name, "query-status")["running"]
 
     @override
     def freeze(self, machine: Machine) -> None:
         """Pause the machine as a hypervisor does: its clocks stop too, and packets to it are lost."""
         self._require_node(machine)
         self._first(machine)
-        qemu.ask(self._directory / machine.name, "stop")
+        qemu.qmp_command(self._directory / machine.name, "stop")
         self._switch.unplug(machine)
 
     @override
@@ -125,7 +125,7 @@ class VirtualMachines(Namespaces):
         self._require_node(machine)
         if self.is_frozen(machine):
             self._switch.plug(machine)
-            qemu.ask(self._directory / machine.name, "cont")
+            qemu.qmp_command(self._directory / machine.name, "cont")
         self._on_machine(machine, "kill", "-CONT", "-1")
 
     @override

@@ -49,7 +49,7 @@ class Credentials(Value, frozen=True, kw_only=True):
     keys: NodeKeys
 
 
-class EnrolmentAnswer(Value, frozen=True, kw_only=True):
+class EnrolmentResponse(Value, frozen=True, kw_only=True):
     """The response to a machine that has become node `node`. A repeated request gets the same number."""
 
     node: int

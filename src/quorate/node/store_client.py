@@ -8,7 +8,7 @@ from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
-from quorate.core.authority.step_context import Answered, CommitRequest, NotExecuted, Outcome, ReadRequest, Unknown
+from quorate.core.authority.step_context import CommitRequest, NotExecuted, Outcome, ReadRequest, Responded, Unknown
 from quorate.core.authority.timings import Timings
 from quorate.model.records import (
     Absent,
@@ -116,29 +116,29 @@ MAX_READ_ATTEMPTS: Final = 3
 """How many times a read is sent. The first attempts may be lost if etcd's leader dies."""
 
 
-async def _read(store: Store, request: ReadRequest, max_wait_s: float) -> Answered:
+async def _read(store: Store, request: ReadRequest, max_wait_s: float) -> Responded:
     """Read from the store, and send the read again whenever no response comes within `max_wait_s`.
 
     Return the first response, even a late one: otherwise no lease could be renewed while the store is slow. Raises
     StoreError.
     """
 
-    async def ask(timeout_s: float) -> Answered:
+    async def send(timeout_s: float) -> Responded:
         sent_at = boot_time_s()
-        return Answered(sent_at, await store.read(keys=request.keys, timeout_s=timeout_s))
+        return Responded(sent_at, await store.read(keys=request.keys, timeout_s=timeout_s))
 
-    asked, done = list[asyncio.Task[Answered]](), set[asyncio.Task[Answered]]()
+    attempts, done = list[asyncio.Task[Responded]](), set[asyncio.Task[Responded]]()
     try:
         for left in range(MAX_READ_ATTEMPTS, 0, -1):
-            asked.append(start_task(ask(left * max_wait_s), "read", raises=Exception))
-            done, _ = await asyncio.wait(asked, timeout=max_wait_s, return_when=asyncio.FIRST_COMPLETED)
+            attempts.append(start_task(send(left * max_wait_s), "read", raises=Exception))
+            done, _ = await asyncio.wait(attempts, timeout=max_wait_s, return_when=asyncio.FIRST_COMPLETED)
             if done:
                 break
-        return await next(iter(done), asked[-1])
+        return await next(iter(done), attempts[-1])
     finally:
-        for task in asked:
+        for task in attempts:
             task.cancel()
-        await asyncio.gather(*asked, return_exceptions=True)
+        await asyncio.gather(*attempts, return_exceptions=True)
 
 
 RESEND_AFTER: Final = (0.25, 0.35)
@@ -189,7 +189,7 @@ async def carry_out(store: Store, request: ReadRequest | CommitRequest, timings:
         if isinstance(request, ReadRequest):
             return await _read(store, request, timings.store_read_timeout_s)
         timeout_s = patience * timings.store_commit_timeout_s + EXTRA_WRITE_S * (len(request.writes) - 1)
-        return Answered(sent_at, await _commit(store, request, timeout_s))
+        return Responded(sent_at, await _commit(store, request, timeout_s))
     except OutcomeUnknown:
         return Unknown() if isinstance(request, CommitRequest) else NotExecuted()
     except StoreError as problem:

@@ -25,7 +25,7 @@ MAX_DOTS: Final = 9
 """With more voters, numbers replace the dots."""
 
 
-class Answer(LocalValue):
+class Indicator(LocalValue):
     """A one-line status indicator: an icon, a text and a link to the details."""
 
     sign: str
@@ -77,7 +77,7 @@ class ClusterSummary(LocalValue):
         return sum(not is_under_way(group) for group in unserved(self.status))
 
     @property
-    def answers(self) -> tuple[Answer, ...]:
+    def answers(self) -> tuple[Indicator, ...]:
         """Return the three status indicators, plus one for failed checks."""
         risks = at_risk(self.forecast), failed_checks(self.status)
         return tuple(filter(None, (served(self.status), *risks, newest(self.incidents, self.clock))))
@@ -112,19 +112,19 @@ def unserved(status: ClusterStatus) -> list[GroupView]:
     return [group for group in status.groups if not is_served(group)]
 
 
-def served(status: ClusterStatus) -> Answer:
+def served(status: ClusterStatus) -> Indicator:
     """Return the indicator for whether all groups are served."""
     if not (missing := unserved(status)):
         for group in status.groups:
             if group.replication is not None and group.replication.commits_wait:
-                return Answer("fail", "has commits that wait for replicas", f"/groups/{group.name}", group.name)
-        return Answer("on", "All served" if status.groups else "No groups yet", "/groups")
+                return Indicator("fail", "has commits that wait for replicas", f"/groups/{group.name}", group.name)
+        return Indicator("on", "All served" if status.groups else "No groups yet", "/groups")
     failed = [group for group in missing if not is_under_way(group)]
     sign, words = ("fail", "not served") if failed else ("half", "starting or stopping")
     shown = failed or missing
     if len(shown) == 1:
-        return Answer(sign, f"is {words}", f"/groups/{shown[0].name}", shown[0].name)
-    return Answer(sign, f"{len(shown)} groups are {words}", "/groups?show=unserved")
+        return Indicator(sign, f"is {words}", f"/groups/{shown[0].name}", shown[0].name)
+    return Indicator(sign, f"{len(shown)} groups are {words}", "/groups?show=unserved")
 
 
 def stranded(forecast: Forecast) -> dict[str, list[str]]:
@@ -163,31 +163,31 @@ def fatal_losses(forecast: Forecast) -> list[str]:
     return [loss.lost for loss in node_losses(forecast) if not loss.keeps_majority]
 
 
-def at_risk(forecast: Forecast) -> Answer | None:
+def at_risk(forecast: Forecast) -> Indicator | None:
     """Return the indicator for the effect of the next node failure, or None if nothing is at risk."""
     if fatal := fatal_losses(forecast):
-        return Answer("risk", f"The loss of {listed(fatal, 'or')} would stop the whole cluster", "/quorum")
+        return Indicator("risk", f"The loss of {listed(fatal, 'or')} would stop the whole cluster", "/quorum")
     groups = stranded(forecast)
     if not groups:
         return None
     name, nodes = next(iter(groups.items()))
     if len(groups) == 1:
-        return Answer("risk", f"has no failover target if {listed(nodes, 'or')} is lost", f"/groups/{name}", name)
-    return Answer("risk", f"{len(groups)} groups have no failover target", "/groups?show=at-risk")
+        return Indicator("risk", f"has no failover target if {listed(nodes, 'or')} is lost", f"/groups/{name}", name)
+    return Indicator("risk", f"{len(groups)} groups have no failover target", "/groups?show=at-risk")
 
 
-def failed_checks(status: ClusterStatus) -> Answer | None:
+def failed_checks(status: ClusterStatus) -> Indicator | None:
     """Return the indicator for checks that fail on some node, or None if there are none."""
     found = [problem.what.partition(": ")[0] for problem in status.problems if problem.code == "check_fails"]
     if not found:
         return None
-    return Answer("risk", capitalized(found[0]) if len(found) == 1 else f"{len(found)} checks have failed", "/nodes")
+    return Indicator("risk", capitalized(found[0]) if len(found) == 1 else f"{len(found)} checks have failed", "/nodes")
 
 
-def newest(incidents: tuple[IncidentLine, ...], clock: Clock) -> Answer | None:
+def newest(incidents: tuple[IncidentLine, ...], clock: Clock) -> Indicator | None:
     """Return the indicator for the latest incident, or None if there is none."""
     if not incidents:
         return None
     last = incidents[0]
     what = headline(last)
-    return Answer("down", f"{capitalized(what)} {clock.ago(last.at)}", f"/incidents/{last.id}")
+    return Indicator("down", f"{capitalized(what)} {clock.ago(last.at)}", f"/incidents/{last.id}")

@@ -16,7 +16,7 @@ from typing import Protocol
 from quorate.model.base import LocalValue
 
 
-class AgentAnswer(LocalValue):
+class AgentResult(LocalValue):
     """The result of one call of a fence agent.
 
     `status` is the agent's exit status, or None if there was none. In that case, `words` is the reason.
@@ -33,7 +33,7 @@ class FenceAgents(Protocol):
         """Return True if a fence agent with this name is installed."""
         ...
 
-    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> AgentAnswer:
+    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> AgentResult:
         """Call the fence agent and return its result.
 
         An error of the agent is part of the result, and is not raised. If the caller is canceled, the agent is killed.

@@ -80,15 +80,15 @@ class SecretRegistry:
             case channel.CommandRefused():
                 return replace(report, detail=self._shown(report.resource_id, report.detail))
             case channel.ControlAnswer() | channel.RequestToCluster():
-                return report  # a response does not name its resource (see `hide_in_answer`); requests are data
+                return report  # a response does not name its resource (see `mask_response`); requests are data
             case _ as unreachable:
                 assert_never(unreachable)
 
-    def hide_in_answer(self, resource_id: str, answer: channel.ControlAnswer) -> channel.ControlAnswer:
+    def mask_response(self, resource_id: str, response: channel.ControlAnswer) -> channel.ControlAnswer:
         """Return a resource's response with secrets masked in its problem, and in its body if that is a string."""
         hide = self.mask_of(resource_id).hide
-        body = hide(answer.body) if isinstance(answer.body, str) else answer.body
-        return replace(answer, body=body, problem=self._shown(resource_id, answer.problem))
+        body = hide(response.body) if isinstance(response.body, str) else response.body
+        return replace(response, body=body, problem=self._shown(resource_id, response.problem))
 
     def _hide_in_state(self, state: channel.State) -> channel.State:
         hide = partial(self._shown, state.resource_id)

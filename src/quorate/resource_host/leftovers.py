@@ -24,7 +24,7 @@ STOP_AGAIN_S: Final = 2.0
 MAX_STOPS: Final = 16
 """The maximum number of agents that stop concurrently after the lease has expired."""
 
-AskAgent = Callable[[channel.Open, AgentAction], Awaitable[str]]
+RunAgent = Callable[[channel.Open, AgentAction], Awaitable[str]]
 """Runs an action of an agent, and returns what it finds of the resource. Can raise anything."""
 
 
@@ -32,11 +32,11 @@ class Leftovers:
     """Finds and stops the leftovers of agents for one resource host. `report` sends a message to the daemon."""
 
     def __init__(
-        self, notes: StartNotes, handles: HandlesClient, ask: AskAgent, report: Callable[[channel.Report], None]
+        self, notes: StartNotes, handles: HandlesClient, run_agent: RunAgent, report: Callable[[channel.Report], None]
     ) -> None:
         self._notes = notes
         self._handles = handles
-        self._ask = ask
+        self._run_agent = run_agent
         self._report = report
         self.stopping: dict[str, channel.State] = {}
         """The state of each resource that a dead host has left, until it has stopped."""
@@ -49,7 +49,7 @@ class Leftovers:
             if note is not None and command.may_stop:
                 await self._stop(note)
             elif spec is not None:
-                return channel.ControlAnswer(command.request_id, await self._ask(spec, "probe"))
+                return channel.ControlAnswer(command.request_id, await self._run_agent(spec, "probe"))
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             if note is not None:
                 return channel.ControlAnswer(command.request_id, problem=readable(problem))
@@ -57,7 +57,7 @@ class Leftovers:
 
     async def _stop(self, note: StartNote) -> None:
         resource_id = note.spec.resource_id
-        if found := await self._ask(note.spec, "stop if found"):
+        if found := await self._run_agent(note.spec, "stop if found"):
             words = f"it was left over on this node, and is stopped now: {found}"
             self._report(channel.LogRecord(resource_id, "warning", words, boot_time_s()))
         await self._handles.release(resource_id, OtherHandle(resource_id))
@@ -79,7 +79,7 @@ class Leftovers:
             for spec in specs:
                 try:
                     async with turns:
-                        await self._ask(spec, "undo")
+                        await self._run_agent(spec, "undo")
                 except Exception as problem:  # noqa: BLE001 - a type may raise anything
                     failures.append(f"resource {spec.group}/{spec.name} does not stop: {readable(problem)}")
                     return  # its next stop may need the resources that were started before it

@@ -1,6 +1,6 @@
 """A subprocess that runs one resource type's preflight checks for a new resource. The daemon starts it.
 
-It reads a `NodeQuestion` from stdin, and prints a `NodeAnswer`. The type runs only in this process, so its code cannot
+It reads a `PreflightRequest` from stdin, and prints a `PreflightResult`. The type runs only in this process, so its code cannot
 stall the daemon. It has no lease, so it can start nothing and add no address.
 """
 
@@ -16,7 +16,7 @@ from typing import Final
 from quorate.adapters.kernel.neighbours import Neighbours
 from quorate.files.path_uses import path_checks
 from quorate.model.base import decode, encode, replace
-from quorate.model.resources.node_check import NodeAnswer, NodeCheck, NodeQuestion
+from quorate.model.resources.node_check import NodeCheck, PreflightRequest, PreflightResult
 from quorate.model.secret_mask import SecretMask
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.addresses import HostedAddresses
@@ -73,9 +73,9 @@ class _VisibleMounts(MemoryMounts):
 class _LookingContext(RecordingContext):
     """A context whose facilities can inspect this node, but refuse to change it."""
 
-    def __init__(self, question: NodeQuestion) -> None:
-        super().__init__(question.properties, {})
-        self.name, self.node = question.name, question.node
+    def __init__(self, request: PreflightRequest) -> None:
+        super().__init__(request.properties, {})
+        self.name, self.node = request.name, request.node
         world, handles = World(grants_holdings=False), HandlesClient("node check", None)
         table = AddressTable(None)
         table.neighbours = Neighbours(ignores_probes=True)  # all possible owners probe the address at the same time
@@ -88,16 +88,16 @@ class _LookingContext(RecordingContext):
         self.authority = MemoryAuthority()
 
 
-async def _answer(question: NodeQuestion) -> NodeAnswer:
+async def _run_checks(request: PreflightRequest) -> PreflightResult:
     try:
-        kind = find_type(question.type)
-        checks = await call_type(kind(_LookingContext(question)).check_node)
-        checks = (*checks, *path_checks(kind.manifest.properties, question.properties))
-        return NodeAnswer(checks=tuple(map(_limited, checks[:MAX_CHECKS])))
+        kind = find_type(request.type)
+        checks = await call_type(kind(_LookingContext(request)).check_node)
+        checks = (*checks, *path_checks(kind.manifest.properties, request.properties))
+        return PreflightResult(checks=tuple(map(_limited, checks[:MAX_CHECKS])))
     except UnknownType as problem:
-        return NodeAnswer(unusable=_short(problem))
+        return PreflightResult(unusable=_short(problem))
     except Exception as problem:  # noqa: BLE001 - the code of the type can raise anything
-        return NodeAnswer(unusable=_short(f"its check has failed: {readable(problem)}"))
+        return PreflightResult(unusable=_short(f"its check has failed: {readable(problem)}"))
 
 
 def _short(what: object) -> str:
@@ -112,10 +112,10 @@ def main() -> None:
     """Handle one request. Discard the type's own output, and exit without waiting for threads that it has left."""
     with contextlib.suppress(OSError):  # make this process the OOM killer's first choice
         Path("/proc/self/oom_score_adj").write_text("1000")
-    question = decode(sys.stdin.buffer.read(), NodeQuestion, "question")
-    with os.fdopen(os.dup(1), "wb") as answer, open(os.devnull, "wb") as nothing:  # noqa: PTH123 - a device
+    request = decode(sys.stdin.buffer.read(), PreflightRequest, "question")
+    with os.fdopen(os.dup(1), "wb") as stdout, open(os.devnull, "wb") as nothing:  # noqa: PTH123 - a device
         os.dup2(nothing.fileno(), 1)
-        answer.write(encode(asyncio.run(_answer(question))))
+        stdout.write(encode(asyncio.run(_run_checks(request))))
     os._exit(0)
 
 

@@ -9,13 +9,13 @@ from quorate.model.problems import error
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.wire.host_channel import FailureKind
-from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, json_answer, refusal
+from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, json_response, refusal
 
 FORWARDED: Final = ("/v1/keys", "/v1/locks", "/v1/node-attributes/", "/v1/pacemaker-status")
 """The path prefixes that the daemon handles."""
 
 
-class ProgramAnswers:
+class ProgramApi:
     """Handles the requests of one resource's programs. `forward` passes a request on to the daemon."""
 
     def __init__(
@@ -28,13 +28,13 @@ class ProgramAnswers:
         self._lease_is_valid = lease_is_valid
         self._forward = forward
 
-    async def answer(self, request: ProgramRequest) -> ProgramAnswer:
+    async def handle_request(self, request: ProgramRequest) -> ProgramAnswer:
         """Return the response to a request. `GET /v1/stopping` blocks until the resource is about to stop."""
         instance = self._instance
         reports = instance.reports
         match request.method, request.path:
             case "GET", "/v1/state":
-                return json_answer(self._state())
+                return json_response(self._state())
             case "PUT", "/v1/ready":
                 if request.text:
                     instance.log(f"a program is ready: {request.text}")

@@ -49,7 +49,7 @@ from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.lifecycle.instance import SEARCH_SUFFIX, Instance
 from quorate.resource_host.outages import Outages
 from quorate.resource_host.own_code import OwnCode
-from quorate.resource_host.program_answers import ProgramAnswers
+from quorate.resource_host.program_answers import ProgramApi
 from quorate.resource_host.server import Connection, Server
 from quorate.resource_host.service_requests import DaemonRequests
 from quorate.resource_host.settings import HostSettings
@@ -124,7 +124,7 @@ class Runner:
         self._sockets: dict[str, ProgramSocket] = {}
         """The socket of each resource through which its programs reach the cluster."""
         self.start_notes = StartNotes(settings.start_notes, settings.socket.parent, settings.name)
-        self._leftovers = Leftovers(self.start_notes, self._handles, self._ask_agent, self._server.broadcast)
+        self._leftovers = Leftovers(self.start_notes, self._handles, self._run_agent, self._server.broadcast)
         self.secret_keys: SecretKeys = read_keyring_file(settings.secret_keys)
 
     async def run(self) -> None:
@@ -221,9 +221,9 @@ class Runner:
         """Create the facilities with which a resource type starts programs, adds addresses and so on."""
         resource_id = instance.resource_id
         lease_is_valid = self._watchdog_thread.lease_is_valid
-        answers = ProgramAnswers(instance, lease_is_valid, self._requests.ask)
+        api = ProgramApi(instance, lease_is_valid, self._requests.request)
         # Resource ids never equal host names, so this path cannot collide with a host's socket.
-        socket = ProgramSocket(self._settings.socket.with_name(f"{resource_id}.sock"), answers.answer)
+        socket = ProgramSocket(self._settings.socket.with_name(f"{resource_id}.sock"), api.handle_request)
         self._sockets[resource_id] = socket
 
         def extra_environment() -> dict[str, str]:
@@ -252,14 +252,14 @@ class Runner:
             resource_id, self._addresses, self._handles, lease_is_valid, log_output, on_wait, self.outages
         )
         units = HostedUnits(resource_id, self._handles, lease_is_valid)
-        ask = functools.partial(self._requests.ask, instance)
+        send_request = functools.partial(self._requests.request, instance)
         mounts = HostedMounts(
-            resource_id, self._handles, lease_is_valid, log_output, ask, instance.note_disk_hang, self.outages
+            resource_id, self._handles, lease_is_valid, log_output, send_request, instance.note_disk_hang, self.outages
         )
         self._ends[resource_id] = (processes.end_all, units.end_all, mounts.end_all, addresses.end_all)
         reservations = HostedReservations(resource_id, lease_is_valid, log_output)
         authority = DerivedAuthority(resource_id, instance.spec.node, self._settings.heartbeat_keys.read_bytes)
-        return Facilities(processes, addresses, units, mounts, reservations, HostedValues(ask), authority)
+        return Facilities(processes, addresses, units, mounts, reservations, HostedValues(send_request), authority)
 
     def catch_up(self) -> None:
         """Terminate the resources that the sentinel killed during a suspension, before they appear to have failed."""
@@ -295,7 +295,7 @@ class Runner:
             case channel.Search():
                 self._search(command, connection)
             case channel.RequestAnswer():
-                self._requests.answered(command)
+                self._requests.on_response(command)
             case channel.Control(request_id, resource_id, verb, body):
                 instance = self._instances.get(resource_id)
                 if instance is None:
@@ -303,14 +303,14 @@ class Runner:
                         channel.ControlAnswer(request_id, problem="the resource is not open in this resource host")
                     )
                 else:
-                    instance.control(request_id, verb, body, functools.partial(self._answer, connection, resource_id))
+                    instance.control(request_id, verb, body, functools.partial(self._respond, connection, resource_id))
             case channel.Online() | channel.Offline() | channel.Terminate():
                 self._change_state(command)
             case _ as unreachable:
                 assert_never(unreachable)
 
-    def _answer(self, connection: Connection, resource_id: str, answer: channel.ControlAnswer) -> None:
-        connection.send(self.known_secrets.hide_in_answer(resource_id, answer))
+    def _respond(self, connection: Connection, resource_id: str, response: channel.ControlAnswer) -> None:
+        connection.send(self.known_secrets.mask_response(resource_id, response))
 
     def _search(self, command: channel.Search, connection: Connection) -> None:
         instance = self._instances.get(command.resource_id)
@@ -320,7 +320,7 @@ class Runner:
             return
 
         async def answer() -> None:
-            self._answer(connection, command.resource_id, await self._leftovers.search(command))
+            self._respond(connection, command.resource_id, await self._leftovers.search(command))
 
         self._before_commands(command.resource_id, start_task(answer(), f"search {command.resource_id}"))
 
@@ -329,7 +329,7 @@ class Runner:
         self._opening[resource_id] = task
         task.add_done_callback(lambda _: self._opening.pop(resource_id))
 
-    async def _ask_agent(self, spec: channel.Open, action: AgentAction) -> str:
+    async def _run_agent(self, spec: channel.Open, action: AgentAction) -> str:
         """Run an agent action in a separate instance, whose properties can differ from the resource's current ones."""
         kind = await in_thread(find_type, spec.type_name)
         properties = complete_properties(kind.manifest, spec.properties, spec.secrets)

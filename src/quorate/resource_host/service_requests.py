@@ -16,7 +16,7 @@ from quorate.resource_host.lifecycle.instance import Instance
 from quorate.wire.host_channel import RequestAnswer, RequestToCluster
 from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, refusal
 
-ANSWER_LIMIT_S: Final = 10.0
+RESPONSE_TIMEOUT_S: Final = 10.0
 """The response timeout. The daemon restarts in about two seconds."""
 REPEAT_S: Final = 0.1
 """The delay before a request is retried because the daemon is not ready to handle it."""
@@ -33,7 +33,7 @@ class DaemonRequests:
         self._send = send
         self._waiting: dict[str, tuple[RequestToCluster, asyncio.Future[ProgramAnswer | None]]] = {}
 
-    async def ask(self, instance: Instance, request: ProgramRequest) -> ProgramAnswer:
+    async def request(self, instance: Instance, request: ProgramRequest) -> ProgramAnswer:
         """Send a request to the daemon and return its response, or a 503 error if it does not respond in time."""
         if instance.is_search:  # the resource does not run here, so the daemon would never respond
             return refusal(503, error("program_service_silent"))
@@ -41,24 +41,24 @@ class DaemonRequests:
         takes_lock = request.path.startswith(LOCKS)
         reports.uses_locks |= takes_lock
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(ANSWER_LIMIT_S):
+            async with asyncio.timeout(RESPONSE_TIMEOUT_S):
                 while instance.reports is reports:
-                    answer = await self._ask_once(
+                    response = await self._request_once(
                         RequestToCluster(request_id, instance.resource_id, instance.token, request)
                     )
-                    if answer is not None:
-                        if takes_lock and answer.status == DONE.status:
+                    if response is not None:
+                        if takes_lock and response.status == DONE.status:
                             reports.note_lock(request.method, request.path.removeprefix(LOCKS).removeprefix("/"))
-                        return answer
+                        return response
                     await asyncio.sleep(REPEAT_S)
         return refusal(503, error("program_service_silent"))
 
-    async def _ask_once(self, message: RequestToCluster) -> ProgramAnswer | None:
-        answer: asyncio.Future[ProgramAnswer | None] = asyncio.get_running_loop().create_future()
-        self._waiting[message.request_id] = message, answer
+    async def _request_once(self, message: RequestToCluster) -> ProgramAnswer | None:
+        response: asyncio.Future[ProgramAnswer | None] = asyncio.get_running_loop().create_future()
+        self._waiting[message.request_id] = message, response
         try:
             self._send(message)
-            return await answer
+            return await response
         finally:
             del self._waiting[message.request_id]
 
@@ -70,11 +70,11 @@ class DaemonRequests:
         request = ProgramRequest(method="DELETE", path=LOCKS)
         self._send(RequestToCluster(uuid.uuid4().hex, instance.resource_id, instance.token, request))
 
-    def answered(self, message: RequestAnswer) -> None:
+    def on_response(self, message: RequestAnswer) -> None:
         """Deliver a response from the daemon to the request that is waiting for it."""
-        _, answer = self._waiting.get(message.request_id, (None, None))
-        if answer is not None and not answer.done():
-            answer.set_result(message.answer)
+        _, response = self._waiting.get(message.request_id, (None, None))
+        if response is not None and not response.done():
+            response.set_result(message.answer)
 
     def on_connected(self) -> None:
         """Resend all pending requests to the daemon that has just connected."""

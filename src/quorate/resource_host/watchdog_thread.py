@@ -79,7 +79,7 @@ class WatchdogThread:
         self._expired: frozenset[str] = frozenset()
         self._expired_since_s = 0.0
         self._ping_sent_s: float | None = None
-        self._ping_answered_s = running_time_s()
+        self._pong_s = running_time_s()
         self.idle_sleep_s = IDLE_SLEEP_S
         self._stops = False
         self._woken = threading.Event()
@@ -166,9 +166,9 @@ class WatchdogThread:
 
     def _check_loop(self, now_s: float) -> RunningCall | None:
         if self._ping_sent_s is None:
-            if now_s >= self._ping_answered_s + PING_INTERVAL_S:
+            if now_s >= self._pong_s + PING_INTERVAL_S:
                 self._ping_sent_s = now_s
-                self._call_in_loop(self._answer_ping)
+                self._call_in_loop(self._pong)
             return None
         timeout_s = self._calls.shortest_timeout_s()
         if timeout_s is None or now_s <= self._ping_sent_s + timeout_s:
@@ -176,8 +176,8 @@ class WatchdogThread:
         no_call = RunningCall(" ".join(self._calls.limits_s), "a task or callback", self._ping_sent_s, timeout_s, None)
         return self._calls.longest() or no_call
 
-    def _answer_ping(self) -> None:
-        self._ping_answered_s = running_time_s()
+    def _pong(self) -> None:
+        self._pong_s = running_time_s()
         self._ping_sent_s = None
 
     def _call_in_loop(self, call: Callable[[], None]) -> None:

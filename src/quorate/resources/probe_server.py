@@ -12,7 +12,7 @@ import selectors
 import socket
 import sys
 
-ANSWER = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+RESPONSE = b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
 MAX_CONNECTIONS = 500
 """Beyond this, the oldest connection is closed, so idle clients cannot lock out a load balancer."""
 NOBODY = 65_534
@@ -27,11 +27,11 @@ def listen(port: int) -> socket.socket:
 
 def serve(listener: socket.socket) -> None:
     """Respond to probes forever. The client closes the connection, because closing it first can cause a TCP reset."""
-    selector, is_answered = selectors.DefaultSelector(), dict[socket.socket, bool]()
+    selector, has_responded = selectors.DefaultSelector(), dict[socket.socket, bool]()
 
     def close(connection: socket.socket) -> None:
         selector.unregister(connection)
-        del is_answered[connection]
+        del has_responded[connection]
         connection.close()
 
     def accept() -> None:
@@ -39,16 +39,16 @@ def serve(listener: socket.socket) -> None:
             connection = listener.accept()[0]
             connection.setblocking(False)
             selector.register(connection, selectors.EVENT_READ)
-            is_answered[connection] = False
-        if len(is_answered) > MAX_CONNECTIONS:
-            close(next(iter(is_answered)))
+            has_responded[connection] = False
+        if len(has_responded) > MAX_CONNECTIONS:
+            close(next(iter(has_responded)))
 
-    def answer(connection: socket.socket) -> None:
+    def respond(connection: socket.socket) -> None:
         with contextlib.suppress(OSError):
             if connection.recv(4096):
-                if not is_answered[connection]:
-                    is_answered[connection] = True
-                    connection.send(ANSWER)
+                if not has_responded[connection]:
+                    has_responded[connection] = True
+                    connection.send(RESPONSE)
                     connection.shutdown(socket.SHUT_WR)
                 return
         close(connection)
@@ -59,8 +59,8 @@ def serve(listener: socket.socket) -> None:
         for ready in [key.fileobj for key, _ in selector.select()]:
             if ready is listener:
                 accept()
-            elif isinstance(ready, socket.socket) and ready in is_answered:
-                answer(ready)
+            elif isinstance(ready, socket.socket) and ready in has_responded:
+                respond(ready)
 
 
 def main() -> None:

@@ -130,11 +130,11 @@ def _is_local(address: str) -> bool:
     """Return True if this node has the address. With `ip_nonlocal_bind`, a bind alone succeeds for every address."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     try:
-        with socket.socket(family, socket.SOCK_DGRAM) as asked:
+        with socket.socket(family, socket.SOCK_DGRAM) as sock:
             if family == socket.AF_INET:  # IPv4 has no route from a non-local source; IPv6 prefers the target as source
-                asked.bind((address, 0))
-            asked.connect((address, 9))  # sends nothing
-            return str(asked.getsockname()[0]) == address
+                sock.bind((address, 0))
+            sock.connect((address, 9))  # sends nothing
+            return str(sock.getsockname()[0]) == address
     except OSError:
         return False
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 from urllib.parse import urlencode, urlsplit
 
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.http_requests import HttpAnswer, HttpRequest, NoAnswer, SocketOptions, wants_more
+from quorate.runtime.http_requests import HttpRequest, HttpResponse, NoResponse, SocketOptions, wants_more
 from quorate.runtime.overriding import override
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ class _Reader(io.RawIOBase):
         return self._connection.recv_into(buffer)
 
 
-class _Answer:
+class _Response:
     """A response whose headers have been read. All methods raise ValueError if it is malformed or truncated."""
 
     def __init__(self, reader: _Reader) -> None:
@@ -108,17 +108,17 @@ class DirectHttpClient:
         while self._unused:
             self._unused.pop()[0].close()
 
-    def send(self, request: HttpRequest) -> HttpAnswer:
-        """Send a request and return the response. Raises NoAnswer."""
+    def send(self, request: HttpRequest) -> HttpResponse:
+        """Send a request and return the response. Raises NoResponse."""
         content = bytearray()
         with self.stream(request, end_s=boot_time_s() + request.timeout_s) as (status, parts):
             while wants_more(request, content) and (part := next(parts, None)) is not None:
                 content += part
-        return HttpAnswer(status, bytes(content[: request.max_bytes]))
+        return HttpResponse(status, bytes(content[: request.max_bytes]))
 
     @contextlib.contextmanager
     def stream(self, request: HttpRequest, end_s: float = float("inf")) -> Iterator[tuple[int, Iterator[bytes]]]:
-        """Stream a response: yield its status code and an iterator of chunks. Raises NoAnswer."""
+        """Stream a response: yield its status code and an iterator of chunks. Raises NoResponse."""
         with _failures(was_sent=False):
             connection = self._kept_connection() or self._connect(request)
         silence_s, is_kept = request.silence_s or request.timeout_s, False
@@ -126,9 +126,9 @@ class DirectHttpClient:
             with _failures(was_sent=True):
                 connection.settimeout(silence_s)
                 _write(connection, request)
-                answer = _Answer(_Reader(connection, silence_s, end_s))
-                yield answer.status, answer.parts()
-                is_kept = answer.leaves_connection_usable
+                response = _Response(_Reader(connection, silence_s, end_s))
+                yield response.status, response.parts()
+                is_kept = response.leaves_connection_usable
         finally:
             if is_kept:
                 self._unused.append((connection, boot_time_s()))
@@ -190,4 +190,4 @@ def _failures(*, was_sent: bool) -> Iterator[None]:
         yield
     except (OSError, ValueError) as problem:
         is_late = isinstance(problem, TimeoutError)
-        raise NoAnswer(str(problem) or "no response", was_sent=was_sent, is_late=is_late) from problem
+        raise NoResponse(str(problem) or "no response", was_sent=was_sent, is_late=is_late) from problem

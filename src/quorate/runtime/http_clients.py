@@ -16,7 +16,7 @@ from typing import Any, Final
 import httpx2
 
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.http_requests import HttpAnswer, HttpRequest, NoAnswer, SocketOptions, wants_more
+from quorate.runtime.http_requests import HttpRequest, HttpResponse, NoResponse, SocketOptions, wants_more
 from quorate.runtime.tls_socket import without_leak
 
 # httpx2 would import this at the first request, in the event loop. It also parses Python code while it loads, which
@@ -54,23 +54,23 @@ class HttpClient:
         """Close all connections."""
         await self._http.aclose()
 
-    async def send(self, request: HttpRequest) -> HttpAnswer:
-        """Send a request and return the response. Raises NoAnswer."""
+    async def send(self, request: HttpRequest) -> HttpResponse:
+        """Send a request and return the response. Raises NoResponse."""
         import asyncio  # programs that use the blocking client do not load it
 
         content = bytearray()
         with _failures():
-            async with asyncio.timeout(request.timeout_s), self.stream(request) as answer:
-                tls = answer.extensions["network_stream"].get_extra_info("ssl_object")
+            async with asyncio.timeout(request.timeout_s), self.stream(request) as response:
+                tls = response.extensions["network_stream"].get_extra_info("ssl_object")
                 certificate = (tls and tls.getpeercert(binary_form=True)) or b""
-                async with contextlib.aclosing(answer.aiter_raw()) as parts:
+                async with contextlib.aclosing(response.aiter_raw()) as parts:
                     while wants_more(request, content) and (part := await anext(parts, None)) is not None:
                         content += part
-        return HttpAnswer(answer.status_code, bytes(content[: request.max_bytes]), certificate)
+        return HttpResponse(response.status_code, bytes(content[: request.max_bytes]), certificate)
 
     @contextlib.asynccontextmanager
     async def stream(self, request: HttpRequest) -> AsyncIterator[httpx2.Response]:
-        """Stream a response. The caller must limit how much of `aiter_raw` it keeps. Raises NoAnswer."""
+        """Stream a response. The caller must limit how much of `aiter_raw` it keeps. Raises NoResponse."""
         connected = list[Any]()
 
         async def close_after_failed_handshake(event: str, details: Mapping[str, Any]) -> None:
@@ -80,8 +80,8 @@ class HttpClient:
                 await connected.pop().aclose()
 
         with _failures():
-            async with self._http.stream(**_options(request, close_after_failed_handshake)) as answer:
-                yield answer
+            async with self._http.stream(**_options(request, close_after_failed_handshake)) as response:
+                yield response
 
 
 class BlockingHttpClient:
@@ -96,17 +96,17 @@ class BlockingHttpClient:
         """Close all connections."""
         self._http.close()
 
-    def send(self, request: HttpRequest) -> HttpAnswer:
-        """Send a request and return the response. Raises NoAnswer."""
+    def send(self, request: HttpRequest) -> HttpResponse:
+        """Send a request and return the response. Raises NoResponse."""
         content, previous = bytearray(), _end_s.set(boot_time_s() + request.timeout_s)
         try:
-            with _failures(), self._http.stream(**_options(request, _limit_reading)) as answer:
-                parts = answer.iter_raw()
+            with _failures(), self._http.stream(**_options(request, _limit_reading)) as response:
+                parts = response.iter_raw()
                 while wants_more(request, content) and (part := next(parts, None)) is not None:
                     content += part
         finally:
             _end_s.reset(previous)
-        return HttpAnswer(answer.status_code, bytes(content[: request.max_bytes]))
+        return HttpResponse(response.status_code, bytes(content[: request.max_bytes]))
 
 
 def _limit_reading(event: str, details: Mapping[str, Any]) -> None:
@@ -143,4 +143,4 @@ def _failures() -> Iterator[None]:
     except (httpx2.HTTPError, httpx2.InvalidURL, OSError) as problem:
         not_sent = isinstance(problem, httpx2.ConnectError | httpx2.ConnectTimeout | httpx2.InvalidURL)
         is_late = isinstance(problem, httpx2.TimeoutException | TimeoutError)
-        raise NoAnswer(str(problem) or "no response", was_sent=not not_sent, is_late=is_late) from problem
+        raise NoResponse(str(problem) or "no response", was_sent=not not_sent, is_late=is_late) from problem

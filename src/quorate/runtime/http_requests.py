@@ -8,7 +8,7 @@ from dataclasses import KW_ONLY, dataclass, field
 SocketOptions = tuple[tuple[int, int, int], ...]
 
 
-class NoAnswer(Exception):
+class NoResponse(Exception):
     """Raised if a request got no usable response. If it `was_sent`, the server may have executed it."""
 
     def __init__(self, why: str, *, was_sent: bool = True, is_late: bool = False) -> None:
@@ -31,7 +31,7 @@ class HttpRequest:
     silence_s: float | None = None
     """A shorter timeout for each read."""
     cuts: bool = False
-    """Truncate a longer response to `max_bytes`, instead of raising NoAnswer."""
+    """Truncate a longer response to `max_bytes`, instead of raising NoResponse."""
     query: Mapping[str, str] | None = None
     headers: Mapping[str, str] = field(default_factory=dict)
     body: bytes | None = None
@@ -40,7 +40,7 @@ class HttpRequest:
 
 
 @dataclass(frozen=True)
-class HttpAnswer:
+class HttpResponse:
     """An HTTP response. `certificate` is the server's, in DER; only `HttpClient` sets it."""
 
     status: int
@@ -49,7 +49,7 @@ class HttpAnswer:
 
 
 def wants_more(request: HttpRequest, content: bytearray) -> bool:
-    """Return True if more of the response should be read. Raises NoAnswer if it is too large."""
+    """Return True if more of the response should be read. Raises NoResponse if it is too large."""
     if len(content) > request.max_bytes and not request.cuts:
-        raise NoAnswer(f"the response is larger than {request.max_bytes} bytes")
+        raise NoResponse(f"the response is larger than {request.max_bytes} bytes")
     return len(content) < request.max_bytes or not request.cuts

@@ -35,7 +35,7 @@ class CheckView(Value, frozen=True, kw_only=True):
     """The result as a sentence."""
 
 
-class CanRunAnswer(Value, frozen=True, kw_only=True):
+class CanRunResponse(Value, frozen=True, kw_only=True):
     """The results of the preflight check for a resource that does not exist yet."""
 
     as_of: AsOf
@@ -44,6 +44,6 @@ class CanRunAnswer(Value, frozen=True, kw_only=True):
     """The nodes that are up, but did not respond in time."""
 
 
-def question_about(new: NewResource) -> CanRunRequest:
+def preflight_request(new: NewResource) -> CanRunRequest:
     """Build the preflight request for a new resource."""
     return CanRunRequest(type=new.type, properties=new.properties, name=new.name, possible_owners=new.possible_owners)

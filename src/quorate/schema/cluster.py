@@ -35,7 +35,7 @@ class ClusterCertificateView(Value, frozen=True, kw_only=True):
     """True if an administrator provided the certificate."""
 
 
-class KeysAnswer(Value, frozen=True, kw_only=True):
+class KeysResponse(Value, frozen=True, kw_only=True):
     """The response to a machine that requests the shared keys.
 
     The machine is identified by its public key.

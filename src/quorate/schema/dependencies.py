@@ -13,7 +13,7 @@ class DependencyRequest(Value, frozen=True, kw_only=True):
     on: str
 
 
-class DependencyAnswer(Value, frozen=True, kw_only=True):
+class DependencyResponse(Value, frozen=True, kw_only=True):
     """Whether a dependency of `resource` on the resource `on` could be added now, and what prevents it."""
 
     resource: str

@@ -73,7 +73,7 @@ class JoiningCheck(Value, frozen=True, kw_only=True):
     """The request with which each machine would join. No token is needed."""
 
 
-class JoiningAnswer(Value, frozen=True, kw_only=True):
+class JoiningResponse(Value, frozen=True, kw_only=True):
     """Whether the cluster would accept the machines, and the probes that its nodes have sent to them."""
 
     refusals: dict[str, tuple[Problem, ...]]

@@ -72,7 +72,7 @@ class QuorumView(Value, frozen=True, kw_only=True):
     """The same information about quorum as in the other fields, in plain sentences."""
 
 
-class LossAnswer(Value, frozen=True, kw_only=True):
+class LossResponse(Value, frozen=True, kw_only=True):
     """Whether the cluster would keep its quorum (`answer` 0) or lose it (1) without certain voters (QU-15)."""
 
     without: tuple[str, ...]

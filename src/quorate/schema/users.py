@@ -76,7 +76,7 @@ class SignInRequest(Value, frozen=True, kw_only=True):
     """True to only query whom the link would sign in, without consuming it."""
 
 
-class SignInAnswer(Value, frozen=True, kw_only=True):
+class SignInResponse(Value, frozen=True, kw_only=True):
     """The response to a successful sign-in."""
 
     session: str
@@ -89,7 +89,7 @@ class SignInAnswer(Value, frozen=True, kw_only=True):
     """True if only the responding node knows the session, because the cluster has no quorum."""
 
 
-class SignInLinkAnswer(Value, frozen=True, kw_only=True):
+class SignInLinkResponse(Value, frozen=True, kw_only=True):
     """A one-time code that signs the caller in, and the addresses of the web console."""
 
     code: str

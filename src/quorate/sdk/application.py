@@ -38,7 +38,7 @@ class Cluster:
 
     def state(self) -> dict[str, Any]:
         """Return the names of the cluster, node, group and resource, the properties of the resource, and so on."""
-        state: dict[str, Any] = json.loads(self._ask("GET", "state")[0])
+        state: dict[str, Any] = json.loads(self._request("GET", "state")[0])
         return state
 
     def ready(self, text: str = "") -> None:
@@ -46,28 +46,28 @@ class Cluster:
 
         With the property `wait_for_ready`, the resource is online only after this.
         """
-        self._ask("PUT", "ready", text.encode())
+        self._request("PUT", "ready", text.encode())
 
     def progress(self, text: str) -> None:
         """Report progress, so that a long start or stop does not time out. `text` must differ from the last report."""
-        self._ask("PUT", "progress", text.encode())
+        self._request("PUT", "progress", text.encode())
 
     def failed(self, reason: str) -> None:
         """Report that the program cannot do its work. The cluster restarts the resource, or moves its group."""
-        self._ask("PUT", "failed", reason.encode())
+        self._request("PUT", "failed", reason.encode())
 
     def wait_for_stop(self) -> None:
         """Wait until the resource is about to stop. Then finish your work, and call `finished`."""
-        self._ask("GET", "stopping", limit_s=None)
+        self._request("GET", "stopping", limit_s=None)
 
     def finished(self) -> None:
         """Report that the program has finished its work. The cluster then sends the stop signal."""
-        self._ask("PUT", "finished")
+        self._request("PUT", "finished")
 
     def get(self, key: str) -> tuple[bytes, str]:
         """Return the value and version of a key in the group's key-value store. A missing key has the version `0`."""
         try:
-            return self._ask("GET", f"keys/{quote(key)}")
+            return self._request("GET", f"keys/{quote(key)}")
         except ClusterRefused as refused:
             if refused.status != HTTPStatus.NOT_FOUND:
                 raise
@@ -78,15 +78,15 @@ class Cluster:
 
         With `version`, this is a compare-and-swap: if the key has another version, raise ClusterRefused (status 412).
         """
-        return self._ask("PUT", f"keys/{quote(key)}", value, version)[1]
+        return self._request("PUT", f"keys/{quote(key)}", value, version)[1]
 
     def delete(self, key: str, version: str = "") -> None:
         """Delete a key from the group's key-value store."""
-        self._ask("DELETE", f"keys/{quote(key)}", version=version)
+        self._request("DELETE", f"keys/{quote(key)}", version=version)
 
     def keys(self, prefix: str = "") -> list[str]:
         """Return the names of the keys of the group that begin with `prefix`."""
-        return list(json.loads(self._ask("GET", f"keys?prefix={quote(prefix)}")[0]))
+        return list(json.loads(self._request("GET", f"keys?prefix={quote(prefix)}")[0]))
 
     @contextlib.contextmanager
     def lock(self, name: str) -> Iterator[None]:
@@ -96,7 +96,7 @@ class Cluster:
         """
         while True:
             try:
-                self._ask("PUT", f"locks/{quote(name)}")
+                self._request("PUT", f"locks/{quote(name)}")
                 break
             except ClusterRefused as refused:
                 if refused.status != HTTPStatus.CONFLICT:
@@ -105,9 +105,9 @@ class Cluster:
         try:
             yield
         finally:
-            self._ask("DELETE", f"locks/{quote(name)}")
+            self._request("DELETE", f"locks/{quote(name)}")
 
-    def _ask(
+    def _request(
         self, method: str, path: str, body: bytes = b"", version: str = "", limit_s: float | None = ANSWER_LIMIT_S
     ) -> tuple[bytes, str]:
         """Send a request. Return the response body and the key's version. Raises OSError or ClusterRefused."""
@@ -117,9 +117,9 @@ class Cluster:
             connection.sock.settimeout(limit_s)
             connection.sock.connect(self._path)
             connection.request(method, f"/v1/{path}", body, {"If-Match": version} if version else {})
-            answer = connection.getresponse()
-            content = answer.read()
-        if answer.status >= HTTPStatus.BAD_REQUEST:
+            response = connection.getresponse()
+            content = response.read()
+        if response.status >= HTTPStatus.BAD_REQUEST:
             problem = json.loads(content)["problems"][0]
-            raise ClusterRefused(answer.status, problem["code"], f"{problem['what']}; {problem['remedy']}")
-        return content, (answer.headers["ETag"] or "").strip('"')
+            raise ClusterRefused(response.status, problem["code"], f"{problem['what']}; {problem['remedy']}")
+        return content, (response.headers["ETag"] or "").strip('"')

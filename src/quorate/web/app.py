@@ -34,7 +34,7 @@ from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList, IncidentView
 from quorate.schema.networks import PathMatrix
 from quorate.schema.objects import GroupView, InterfaceList, NodeView, PlacesList, ResourceView, WhoAmI
-from quorate.schema.quorum import LossAnswer, QuorumView
+from quorate.schema.quorum import LossResponse, QuorumView
 from quorate.web.budgets import Budgets
 from quorate.web.changing import Changing
 from quorate.web.cluster_now import ClusterNow
@@ -152,14 +152,14 @@ class Console:
             middleware=[Middleware(SafeHeaders), Middleware(LimitedBodies)],
         )
 
-    def _dialog(self, path: str, answer: DialogPage) -> tuple[Route, Route]:
+    def _dialog(self, path: str, handler: DialogPage) -> tuple[Route, Route]:
         """Return the routes of a dialog. GET only shows it, and POST can commit its change."""
 
         async def show(request: Request, session: str) -> Response:
-            return await answer(request, session, dict(request.query_params) | {"do": "look"})
+            return await handler(request, session, dict(request.query_params) | {"do": "look"})
 
         async def use(request: Request, session: str) -> Response:
-            return await answer(request, session, await read_form(request))
+            return await handler(request, session, await read_form(request))
 
         return (
             Route(path, self._page(show), methods=["GET"]),
@@ -179,14 +179,14 @@ class Console:
         async def endpoint(request: Request) -> Response:
             session = session_of(request)
             if not session:
-                return await self._signing_in.ask(request)
+                return await self._signing_in.prompt(request)
             if changes and not await comes_from_own_page(request, session):
                 return await self._signing_in.continue_in(request, session)
             try:
                 return await page(request, session)
             except NotDone as problem:
                 if problem.status == 403 and not await self._signing_in.is_valid_session(session):
-                    return await self._signing_in.ask(request)
+                    return await self._signing_in.prompt(request)
                 return self._screen.render("refused.html", problem.status, problems=problem.problems)
 
         return endpoint
@@ -340,7 +340,7 @@ class Console:
             self._screen.summary(session), self._daemon.read(session, "/v1/quorum", QuorumView)
         )
         asked = (
-            await self._daemon.read(session, "/v1/quorum/would-hold", LossAnswer, without=",".join(without))
+            await self._daemon.read(session, "/v1/quorum/would-hold", LossResponse, without=",".join(without))
             if without
             else None
         )

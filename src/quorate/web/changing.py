@@ -46,8 +46,10 @@ class Changing:
         summary, (kind, name, found) = await asyncio.gather(
             self._screen.summary(session), self.properties(request, session)
         )
-        asked = request.path_params["property"]
-        known = [one for one in found if one.name in asked.split(",") or (asked == SEVERAL and not one.read_only)]
+        requested = request.path_params["property"]
+        known = [
+            one for one in found if one.name in requested.split(",") or (requested == SEVERAL and not one.read_only)
+        ]
         if not known:
             return self.unknown_page(request)
         dialog = settings_dialog(request.url.path, kind, name, known, form)
@@ -214,8 +216,8 @@ class Changing:
     async def make_quorum(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the quorum wizard."""
         summary, choice = await self._screen.summary(session), request.path_params.get("choice", "")
-        answer = await self._wizards.choose_quorum(session, summary, request.url.path, choice, form)
-        return answer or self.unknown_page(request)
+        response = await self._wizards.choose_quorum(session, summary, request.url.path, choice, form)
+        return response or self.unknown_page(request)
 
     async def add_node(self, request: Request, session: str) -> Response:
         """Show how to join a node."""

@@ -72,8 +72,8 @@ class Dialogs:
                     return RedirectResponse(dialog.back, 303)
         preview, warnings = None, tuple[Problem, ...]()
         try:
-            answer = await self._ask(session, dialog, query)
-            preview, warnings = answer.preview, answer.warnings
+            handle = await self._preview(session, dialog, query)
+            preview, warnings = handle.preview, handle.warnings
             if dialog.loses and preview is not None:
                 loss = await self._daemon.read(session, f"/v1/what-if/node-loss/{quote(dialog.loses)}", Preview)
                 preview = replace(loss, digest=preview.digest, has_changes=True)
@@ -82,19 +82,19 @@ class Dialogs:
                 problems = problems or refused.problems  # otherwise the dialog itself says which role is needed
         return self._page(session, summary, dialog, form, preview, problems, warnings, has_changed=has_changed)
 
-    async def _ask(self, session: str, dialog: Dialog, query: Mapping[str, str]) -> ChangeResponse:
+    async def _preview(self, session: str, dialog: Dialog, query: Mapping[str, str]) -> ChangeResponse:
         """Return the preview of the change. Raises NotDone with all problems.
 
         The daemon validates the reason before all other fields, so retry without an invalid reason to get the rest.
         """
-        ask = functools.partial(self._daemon.change, session, dialog.method, dialog.path, dialog.body, preview="true")
+        send = functools.partial(self._daemon.change, session, dialog.method, dialog.path, dialog.body, preview="true")
         try:
-            return await ask(**query)
+            return await send(**query)
         except NotDone as refused:
             if [problem.code for problem in refused.problems] != ["reason_too_long"]:
                 raise
             try:
-                await ask(**{name: value for name, value in query.items() if name != "reason"})
+                await send(**{name: value for name, value in query.items() if name != "reason"})
             except NotDone as others:
                 raise NotDone(refused.status, (*refused.problems, *others.problems)) from refused
             raise

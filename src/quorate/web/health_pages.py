@@ -41,14 +41,14 @@ class HealthPages:
 
     async def availability(self, request: Request, session: str) -> Response:
         """Show each group's uptime in a month."""
-        asked = request.query_params
-        month = {"month": asked["month"]} if asked.get("month") else {}
+        params = request.query_params
+        month = {"month": params["month"]} if params.get("month") else {}
         summary, found = await asyncio.gather(
             self._screen.summary(session), self._daemon.read(session, AVAILABILITY, AvailabilityList, **month)
         )
-        text = asked.get("q", "")
-        content = availability_page(found, f"{summary.clock.now:%Y-%m}", text, asked.get(AFTER, ""))
-        links = page_links("/availability", asked.multi_items(), content.last)
+        text = params.get("q", "")
+        content = availability_page(found, f"{summary.clock.now:%Y-%m}", text, params.get(AFTER, ""))
+        links = page_links("/availability", params.multi_items(), content.last)
         return self._screen.show(
             "availability.html", session, summary, "groups", content=content, links=links, text=text
         )
@@ -84,13 +84,13 @@ class HealthPages:
         """Test a fence device. Later pages show the result."""
         device = (await read_form(request)).get("device", "")
 
-        async def ask() -> tuple[Problem, ...]:
+        async def run_test() -> tuple[Problem, ...]:
             found = await self._daemon.read(session, f"/v1/fence/{quote(device, safe='')}/test", FenceTest)
             failed = (f"{one.node}: {one.found}".removeprefix(": ") for one in found.checks if not one.succeeded)
             problem = error("device_test_failed", node=found.answered_by, device=device, why="; ".join(failed))
             return () if found.succeeded else (problem,)
 
-        return await self._test(session, f"Test fence device {device}", ask(), "/fencing")
+        return await self._test(session, f"Test fence device {device}", run_test(), "/fencing")
 
     async def _test(self, session: str, what: str, test: Awaitable[tuple[Problem, ...]], back: str) -> Response:
         async def run() -> ChangeResponse:

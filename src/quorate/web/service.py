@@ -15,16 +15,16 @@ from urllib.parse import quote
 from quorate.model.base import Value, decode, encode
 from quorate.model.problems import Problem, error
 from quorate.runtime.http_clients import HttpClient
-from quorate.runtime.http_requests import HttpRequest, NoAnswer
+from quorate.runtime.http_requests import HttpRequest, NoResponse
 from quorate.schema.alerts import AlertTest
-from quorate.schema.can_run import CanRunAnswer, question_about
+from quorate.schema.can_run import CanRunResponse, preflight_request
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.events import StoreChange
 from quorate.schema.history import PastChanges
 from quorate.schema.problems import ProblemDocument
 from quorate.schema.resources import NewResource
 from quorate.schema.tokens import NewToken, TokenRequest
-from quorate.schema.users import SignInAnswer, SignInRequest
+from quorate.schema.users import SignInRequest, SignInResponse
 
 TIMEOUT_S: Final = 20.0
 HISTORY_TIMEOUT_S: Final = 2.0
@@ -34,7 +34,7 @@ EVENTS_SILENCE_S: Final = 30.0
 MAX_CONNECTIONS: Final = 64
 KEEP_ALIVE_S: Final = 2.0
 """An idle connection is not reused after this time, because the daemon will soon close it."""
-ANSWER_LIMIT_BYTES: Final = 64 << 20
+MAX_RESPONSE_BYTES: Final = 64 << 20
 DAEMON_URL: Final = "http://service"
 SIGN_IN_PATH: Final = "/v1/sign-in"
 V = TypeVar("V", bound=Value)
@@ -75,43 +75,43 @@ class DaemonClient:
     ) -> ChangeResponse:
         """Make or preview a change. Raises NotDone."""
         changes = query.get("preview") != "true"
-        answer = await self._send(session, method, path, query=query, body=encode(body), changes=changes)
-        return decode(answer, ChangeResponse, "answer")
+        response = await self._send(session, method, path, query=query, body=encode(body), changes=changes)
+        return decode(response, ChangeResponse, "answer")
 
-    async def can_run(self, session: str, resource: NewResource) -> CanRunAnswer:
+    async def can_run(self, session: str, resource: NewResource) -> CanRunResponse:
         """Run the preflight check for a new resource on its possible owners. Raises NotDone."""
-        answer = await self._send(session, "POST", "/v1/can-run", body=encode(question_about(resource)))
-        return decode(answer, CanRunAnswer, "answer")
+        response = await self._send(session, "POST", "/v1/can-run", body=encode(preflight_request(resource)))
+        return decode(response, CanRunResponse, "answer")
 
     async def send_test(self, session: str, receiver: str) -> AlertTest:
         """Send a test message from this node to an alert receiver. Raises NotDone."""
-        answer = await self._send(session, "POST", f"/v1/alert-receivers/{quote(receiver, safe='')}/test")
-        return decode(answer, AlertTest, "answer")
+        response = await self._send(session, "POST", f"/v1/alert-receivers/{quote(receiver, safe='')}/test")
+        return decode(response, AlertTest, "answer")
 
     async def make_token(self, session: str) -> NewToken:
         """Create a join token for one machine. Raises NotDone."""
-        answer = await self._send(session, "POST", "/v1/tokens", body=encode(TokenRequest()), changes=True)
-        return decode(answer, NewToken, "answer")
+        response = await self._send(session, "POST", "/v1/tokens", body=encode(TokenRequest()), changes=True)
+        return decode(response, NewToken, "answer")
 
     async def changes(self, session: str) -> AsyncIterator[StoreChange | None]:
         """Yield None once connected, then each store change. Raises NotDone."""
         headers = {"authorization": f"Bearer {session}"}
         url = f"{DAEMON_URL}/v1/events?changes=true"
-        request = HttpRequest("GET", url, timeout_s=EVENTS_SILENCE_S, max_bytes=ANSWER_LIMIT_BYTES, headers=headers)
+        request = HttpRequest("GET", url, timeout_s=EVENTS_SILENCE_S, max_bytes=MAX_RESPONSE_BYTES, headers=headers)
         try:
-            async with self._http.stream(request) as answer:
-                if answer.status_code >= 300:
-                    raise NotDone(answer.status_code, ())
+            async with self._http.stream(request) as response:
+                if response.status_code >= 300:
+                    raise NotDone(response.status_code, ())
                 yield None
-                async for line in answer.aiter_lines():
+                async for line in response.aiter_lines():
                     if line.startswith("data:"):
                         yield decode(line.removeprefix("data:").encode(), StoreChange, "event")
-        except NoAnswer as problem:
+        except NoResponse as problem:
             raise NotDone(503, (error("service_silent", problem=problem),)) from problem
 
-    async def sign_in(self, request: SignInRequest) -> SignInAnswer:
+    async def sign_in(self, request: SignInRequest) -> SignInResponse:
         """Start a session. Raises NotDone."""
-        return decode(await self._send("", "POST", SIGN_IN_PATH, body=encode(request)), SignInAnswer, "answer")
+        return decode(await self._send("", "POST", SIGN_IN_PATH, body=encode(request)), SignInResponse, "answer")
 
     async def sign_out(self, session: str) -> None:
         """End a session. Raises NotDone."""
@@ -133,21 +133,21 @@ class DaemonClient:
             method,
             DAEMON_URL + path,
             timeout_s=TIMEOUT_S,
-            max_bytes=ANSWER_LIMIT_BYTES,
+            max_bytes=MAX_RESPONSE_BYTES,
             query=query,
             headers=headers,
             body=body,
         )
         try:
-            answer = await self._http.send(request)
-        except NoAnswer as problem:
+            response = await self._http.send(request)
+        except NoResponse as problem:
             if changes and problem.was_sent:
                 lost = error("answer_lost", receiver="the daemon of this node", problem=problem)
                 raise NotDone(504, (lost,)) from problem
             raise NotDone(503, (error("service_silent", problem=problem),)) from problem
-        if answer.status >= 300:
-            raise NotDone(answer.status, decode(answer.content, ProblemDocument, "answer").problems)
-        return answer.content
+        if response.status >= 300:
+            raise NotDone(response.status, decode(response.content, ProblemDocument, "answer").problems)
+        return response.content
 
 
 async def or_no_changes(changes: Awaitable[PastChanges]) -> PastChanges:

@@ -30,7 +30,7 @@ class SigningIn:
     def __init__(self, daemon: DaemonClient, screen: Screen) -> None:
         self._daemon, self._screen = daemon, screen
 
-    async def ask(self, request: Request) -> Response:
+    async def prompt(self, request: Request) -> Response:
         """Show the sign-in page, which then redirects to the requested page.
 
         If the session expired while a form was open, the page preserves the user's input.
@@ -84,14 +84,14 @@ class SigningIn:
         if form.get("elsewhere") and _is_own_path(back) and own and await self.is_valid_session(own):
             return self._continue(own, back, typed)
         try:
-            answer = await self._daemon.sign_in(SignInRequest(source=_address_of(request), only_look=False, **given))
+            result = await self._daemon.sign_in(SignInRequest(source=_address_of(request), only_look=False, **given))
         except NotDone as problem:
             shown = {"code": "", "name": given["name"], "back": back, "typed": typed}
             return self._screen.render("sign-in.html", problem.status, problems=problem.problems, **shown)
         response: Response = RedirectResponse(back if _is_own_path(back) else "/", 303)
         if typed and _is_own_path(back):
-            response = self._continue(answer.session, back, typed)
-        response.set_cookie(COOKIE, cookie_of(answer.session), secure=True, httponly=True, samesite="strict", path="/")
+            response = self._continue(result.session, back, typed)
+        response.set_cookie(COOKIE, cookie_of(result.session), secure=True, httponly=True, samesite="strict", path="/")
         return response
 
     async def sign_out(self, request: Request, session: str) -> Response:

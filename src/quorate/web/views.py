@@ -26,14 +26,14 @@ FIRST_WAIT_S: Final = 2.0
 class _Kept(MutableState):
     position: tuple[int, int]
     """The store generation and revision that the view reflects."""
-    answer: asyncio.Task[Value]
+    response: asyncio.Task[Value]
     ended_s: float = 0.0
     renewal_failed: bool = False
 
     @property
-    def has_answer(self) -> bool:
+    def has_response(self) -> bool:
         """True if the daemon has responded."""
-        return self.answer.done() and not self.answer.cancelled() and self.answer.exception() is None
+        return self.response.done() and not self.response.cancelled() and self.response.exception() is None
 
 
 class Views:
@@ -53,12 +53,12 @@ class Views:
         """
         key = _key(path, query)
         kept = self._kept.get(key)
-        if kept is not None and kept.has_answer and not _is_current(kept, me) and self._budgets.wait_s(*key):
+        if kept is not None and kept.has_response and not _is_current(kept, me) and self._budgets.wait_s(*key):
             self._renew_later(key)
         elif kept is None or not _is_current(kept, me):
-            kept = self._kept[key] = self._ask(session, me, path, kind, query)
+            kept = self._kept[key] = self._fetch(session, me, path, kind, query)
         try:
-            return cast("V", await asyncio.shield(kept.answer))
+            return cast("V", await asyncio.shield(kept.response))
         except NotDone as problem:
             if self._kept.get(key) is kept:
                 del self._kept[key]
@@ -69,27 +69,27 @@ class Views:
     async def read_slow(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V:
         """Return a slow view without waiting, even if it is stale, and refresh it. Raises NotDone."""
         key, kept = (path,), self._kept.get((path,))
-        if kept is None or not kept.has_answer:
+        if kept is None or not kept.has_response:
             return await self.read(session, me, path, kind)
         if not _is_current(kept, me) and key not in self._renewals:
             if self._budgets.wait_s(*key):
                 self._renew_later(key)
             else:
-                renewal = self._renewals[key] = self._ask(session, me, path, kind, {})
-                renewal.answer.add_done_callback(lambda _: self._finish_renewal(key))
-        return cast("V", kept.answer.result())
+                renewal = self._renewals[key] = self._fetch(session, me, path, kind, {})
+                renewal.response.add_done_callback(lambda _: self._finish_renewal(key))
+        return cast("V", kept.response.result())
 
     async def read_if_ready(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V | None:
         """Like `read_slow`, but return None if the first request times out or the last one failed."""
         try:
             async with asyncio.timeout(FIRST_WAIT_S):
                 if (first := self._kept.get((path,))) is not None:
-                    await asyncio.wait([first.answer])  # a cluster change must not restart the request
+                    await asyncio.wait([first.response])  # a cluster change must not restart the request
                 found = await self.read_slow(session, me, path, kind)
                 return None if first is not None and first.renewal_failed else found
         except TimeoutError:
             if (kept := self._kept.get((path,))) is not None:
-                kept.answer.add_done_callback(lambda _: self._renewed())
+                kept.response.add_done_callback(lambda _: self._renewed())
         except NotDone:
             pass
         return None
@@ -99,7 +99,7 @@ class Views:
         for timer in self._timers.values():
             timer.cancel()
         for kept in (*self._kept.values(), *self._renewals.values()):
-            kept.answer.cancel()
+            kept.response.cancel()
 
     def _renew_later(self, key: Key) -> None:
         """Make the pages reload as soon as the view's budget allows it."""
@@ -113,23 +113,23 @@ class Views:
 
     def _finish_renewal(self, key: Key) -> None:
         renewal = self._renewals.pop(key)
-        if renewal.has_answer:
+        if renewal.has_response:
             self._kept[key] = renewal
             self._renewed()
-        elif not renewal.answer.cancelled() and (kept := self._kept.get(key)) and not kept.renewal_failed:
+        elif not renewal.response.cancelled() and (kept := self._kept.get(key)) and not kept.renewal_failed:
             kept.renewal_failed = True
             self._renewed()
 
-    def _ask(self, session: str, me: WhoAmI, path: str, kind: type[V], query: dict[str, str]) -> _Kept:
+    def _fetch(self, session: str, me: WhoAmI, path: str, kind: type[V], query: dict[str, str]) -> _Kept:
         reading = self._daemon.read(session, path, kind, **query)
-        answer: asyncio.Task[Value] = start_task(reading, "view", raises=NotDone)
-        kept, began_s, key = _Kept(position_of(me), answer), _now_s(), _key(path, query)
+        response: asyncio.Task[Value] = start_task(reading, "view", raises=NotDone)
+        kept, began_s, key = _Kept(position_of(me), response), _now_s(), _key(path, query)
 
         def note_end(_: asyncio.Task[Value]) -> None:
             kept.ended_s = _now_s()
             self._budgets.add(key, began_s, kept.ended_s)
 
-        answer.add_done_callback(note_end)
+        response.add_done_callback(note_end)
         return kept
 
 

@@ -24,7 +24,7 @@ from quorate.output.service_templates import (
     resources_of,
     template_of,
 )
-from quorate.schema.can_run import CanRunAnswer
+from quorate.schema.can_run import CanRunResponse
 from quorate.schema.changes import SeveralChanges
 from quorate.schema.objects import LeaseChoice
 from quorate.schema.previews import Preview
@@ -62,7 +62,7 @@ class Wizards:
         if step == len(STEPS):
             asked = () if answers.get("do") == "it" else resources_of(answers)
             chosen = [node for node in nodes if answers.get(NODE + node) != "never"]
-            note = (await self._ask_nodes(session, asked)).still_open(chosen)
+            note = (await self._preflight(session, asked)).still_open(chosen)
             warnings, _ = await self._check(session, {**answers, "lease_ms": ""})
             leases = summary.status.lease_choices if any(one.code == "lease_not_chosen" for one in warnings) else ()
             answers = answers if leases else {name: value for name, value in answers.items() if name != "lease_ms"}
@@ -70,7 +70,7 @@ class Wizards:
         problems, preview, findings = tuple[Problem, ...](), None, Findings()
         if step > 1:
             (problems, preview), findings = await asyncio.gather(
-                self._check(session, answers), self._ask_nodes(session, resources_of(answers))
+                self._check(session, answers), self._preflight(session, resources_of(answers))
             )
         if step == 2 and not answers.get("name"):
             problems = ()  # the first field has not been filled in yet
@@ -151,19 +151,19 @@ class Wizards:
         found = await self._daemon.read(session, "/v1/resource-types", TypeList, text=prefix)
         return tuple(name.removeprefix(prefix) for name in found.types if name.startswith(prefix))
 
-    async def _ask_nodes(self, session: str, resources: Iterable[NewResource]) -> Findings:
+    async def _preflight(self, session: str, resources: Iterable[NewResource]) -> Findings:
         """Run the preflight checks for the resources on the nodes.
 
         A resource has no findings if its settings are incomplete, or if the user may not create it.
         """
 
-        async def ask(resource: NewResource) -> CanRunAnswer | None:
+        async def check(resource: NewResource) -> CanRunResponse | None:
             try:
                 return await self._daemon.can_run(session, resource)
             except NotDone:
                 return None
 
-        return findings_of(filter(None, await asyncio.gather(*map(ask, resources))))
+        return findings_of(filter(None, await asyncio.gather(*map(check, resources))))
 
     async def _check(self, session: str, answers: Mapping[str, str]) -> tuple[tuple[Problem, ...], Preview | None]:
         """Return the problems with the answers so far, and the preview of the changes."""

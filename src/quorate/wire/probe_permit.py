@@ -20,7 +20,7 @@ KEY_BYTES: Final = 32
 RANDOM_BYTES: Final = 16
 MAC_BYTES: Final = 16
 PERMIT_BYTES: Final = len(MARK) + RANDOM_BYTES + MAC_BYTES
-ANSWER_BYTES: Final = 21
+REPLY_BYTES: Final = 21
 """Number of bytes after the permit that are echoed."""
 
 
@@ -29,14 +29,14 @@ def make_permit(random: bytes, key: bytes) -> bytes:
     return MARK + random + _mac(random, key)
 
 
-def answer_to(datagram: bytes, keys: Iterable[bytes]) -> bytes:
+def reply_to(datagram: bytes, keys: Iterable[bytes]) -> bytes:
     """Return the reply to a datagram, or b"" if it has no valid permit."""
-    if datagram[: len(MARK)] != MARK or len(datagram) < PERMIT_BYTES + ANSWER_BYTES:
+    if datagram[: len(MARK)] != MARK or len(datagram) < PERMIT_BYTES + REPLY_BYTES:
         return b""
     random, mac = datagram[len(MARK) : len(MARK) + RANDOM_BYTES], datagram[len(MARK) + RANDOM_BYTES : PERMIT_BYTES]
     if not any(same_in_constant_time(mac, _mac(random, key)) for key in keys):
         return b""
-    return datagram[PERMIT_BYTES : PERMIT_BYTES + ANSWER_BYTES]
+    return datagram[PERMIT_BYTES : PERMIT_BYTES + REPLY_BYTES]
 
 
 def _mac(random: bytes, key: bytes) -> bytes:

@@ -52,7 +52,7 @@ DONE = ProgramAnswer(status=204)
 """The empty success response."""
 
 
-def json_answer(value: object) -> ProgramAnswer:
+def json_response(value: object) -> ProgramAnswer:
     """Return a response with the value as its JSON body."""
     return ProgramAnswer(body=encode(value) + b"\n", is_json=True)
 

@@ -24,7 +24,7 @@ from quorate.control.groups.resource_definition import change_resource
 from quorate.model import keys
 from quorate.model.backup.archive import BackupEntry
 from quorate.model.backup.checkpoint import Checkpoint, CheckpointState
-from quorate.model.backup.restore import RestoreAnswer, RestoreRequest
+from quorate.model.backup.restore import RestoreRequest, RestoreResult
 from quorate.model.base import Value, decode, encode, replace
 from quorate.model.enrolment import AuditRecord
 from quorate.model.fencing import FenceDevice
@@ -78,7 +78,7 @@ async def kept(world: NodeInMemory) -> bytes:
     return (await take_backup(world, "ann", "")).archive
 
 
-async def put_back(world: NodeInMemory, archive: bytes, **options: object) -> RestoreAnswer:
+async def put_back(world: NodeInMemory, archive: bytes, **options: object) -> RestoreResult:
     request = RestoreRequest(archive=archive, **options)  # type: ignore[arg-type]
     return await restore(world, request, "ben", "it was better")
 

@@ -56,8 +56,8 @@ async def test_functional_level_rises_only_if_all_nodes_are_up_with_the_new_rele
     await world.put((keys.member(3), MemberRecord(node=3, state="up", incarnation="3.b")))
     with pytest.raises(PreviewOnly) as seen:
         await upgrade(world, preview=True)
-    assert isinstance(seen.value.answer, ChangeResult)
-    assert [problem.code for problem in seen.value.answer.warnings] == ["level_would_rise"]
+    assert isinstance(seen.value.result, ChangeResult)
+    assert [problem.code for problem in seen.value.result.warnings] == ["level_would_rise"]
     assert cluster_status(world).functional_level == 3
     before = len(world.recent_events(1000))
     assert (await upgrade(world)).changed

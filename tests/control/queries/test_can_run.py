@@ -10,22 +10,22 @@ from in_memory.commands_run import make_group, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.control.groups.resource_definition import create_resource
-from quorate.control.queries.can_run import question_about, show_checks
+from quorate.control.queries.can_run import build_preflight, show_checks
 from quorate.model import keys
 from quorate.model.membership import MemberRecord
 from quorate.model.problems import Refused
-from quorate.model.resources.node_check import NodeAnswer, NodeCheck, NodeQuestion
+from quorate.model.resources.node_check import NodeCheck, PreflightRequest, PreflightResult
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.can_run import CanRunRequest
 from quorate.schema.resources import NewResource
 
 PROGRAM = CanRunRequest(type="generic_application", properties={"command_line": "/opt/shop", "user": "root"})
-HAS = NodeAnswer(checks=(NodeCheck(code="program_installed", words="/opt/shop is installed", passed=True),))
-LACKS = NodeAnswer(checks=(NodeCheck(code="program_installed", words="/opt/shop is installed", passed=False),))
-BROKEN = NodeAnswer(
+HAS = PreflightResult(checks=(NodeCheck(code="program_installed", words="/opt/shop is installed", passed=True),))
+LACKS = PreflightResult(checks=(NodeCheck(code="program_installed", words="/opt/shop is installed", passed=False),))
+BROKEN = PreflightResult(
     checks=(NodeCheck(code="program_installed", words="/opt/shop is installed", passed=False, reason="it is empty"),)
 )
-NO_TYPE = NodeAnswer(unusable="old")
+NO_TYPE = PreflightResult(unusable="old")
 
 
 @pytest.fixture
@@ -53,14 +53,14 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
                 "/opt/shop is installed on 2 of the 3 nodes that are up",
             ],
         ),
-        ((NodeAnswer(),), ["the resource type generic_application can be used on the only node that is up"]),
+        ((PreflightResult(),), ["the resource type generic_application can be used on the only node that is up"]),
         ((None,), []),
     ],
 )
 async def test_sentence_says_on_which_nodes_something_is_missing(
-    world: NodeInMemory, answers: tuple[NodeAnswer | None, ...], said: list[str]
+    world: NodeInMemory, answers: tuple[PreflightResult | None, ...], said: list[str]
 ) -> None:
-    question, _ = question_about(world, PROGRAM)
+    question, _ = build_preflight(world, PROGRAM)
     shown = show_checks(world, PROGRAM, question, dict(enumerate(answers, 1)))
     assert [check.what for check in shown.checks] == said
     assert shown.silent == tuple(f"node{node}" for node, answer in enumerate(answers, 1) if answer is None)
@@ -76,22 +76,22 @@ async def test_sentence_says_on_which_nodes_something_is_missing(
     ],
 )
 async def test_check_that_fails_on_all_nodes_is_said_with_not(world: NodeInMemory, words: str, said: str) -> None:
-    question, _ = question_about(world, PROGRAM)
-    answer = NodeAnswer(checks=(NodeCheck(code="some", words=words, passed=False),))
+    question, _ = build_preflight(world, PROGRAM)
+    answer = PreflightResult(checks=(NodeCheck(code="some", words=words, passed=False),))
     assert [check.what for check in show_checks(world, PROGRAM, question, {1: answer}).checks] == [said]
 
 
 async def test_only_possible_owners_that_are_up_are_asked_and_never_get_secrets(world: NodeInMemory) -> None:
     await world.put((keys.member(2), MemberRecord(node=2, state="down", incarnation="2.a")))
     secret: dict[str, PropertyValue] = {**PROGRAM.properties, "secret_environment": ["PASSWORD=x"]}
-    question, asked = question_about(world, CanRunRequest(type=PROGRAM.type, properties=secret))
+    question, asked = build_preflight(world, CanRunRequest(type=PROGRAM.type, properties=secret))
     assert [node.name for node in asked] == ["node1", "node3"]
     assert "secret_environment" not in question.properties
     assert question.properties["working_folder"] == "/", "the type gets its defaults"
     chosen = CanRunRequest(type=PROGRAM.type, properties=secret, possible_owners=("node2", "node3"))
-    assert [node.name for node in question_about(world, chosen)[1]] == ["node3"]
+    assert [node.name for node in build_preflight(world, chosen)[1]] == ["node3"]
     with pytest.raises(Refused, match="no node"):
-        question_about(world, CanRunRequest(type=PROGRAM.type, properties=secret, possible_owners=("nobody",)))
+        build_preflight(world, CanRunRequest(type=PROGRAM.type, properties=secret, possible_owners=("nobody",)))
 
 
 @pytest.mark.parametrize(
@@ -116,8 +116,8 @@ async def test_address_that_the_cluster_uses_itself_is_taken_even_if_it_is_offli
     free = NodeCheck(code="address_free", words="it is free", passed=True, property="address", is_shared=True)
     link = NodeCheck(code="interface_exists", words="a link exists", passed=True, property="address")
     request = CanRunRequest(type="IP Address", properties={"Address": address, "prefix_length": 24})
-    question, _ = question_about(world, request)
-    shown = show_checks(world, request, question, {1: NodeAnswer(checks=(link, free))})
+    question, _ = build_preflight(world, request)
+    shown = show_checks(world, request, question, {1: PreflightResult(checks=(link, free))})
     assert [(check.passed, check.what) for check in shown.checks] == [
         (True, "a link exists on the only node that is up"),
         (False, f"the address {address} already belongs to {owner}") if owner else (True, "it is free"),
@@ -125,13 +125,13 @@ async def test_address_that_the_cluster_uses_itself_is_taken_even_if_it_is_offli
 
 
 async def test_one_node_that_notices_a_foreign_address_is_enough(world: NodeInMemory) -> None:
-    def answer(reason: str) -> NodeAnswer:
+    def answer(reason: str) -> PreflightResult:
         check = NodeCheck(
             code="address_free", words="it is free", passed=not reason, reason=reason, property="a", is_shared=True
         )
-        return NodeAnswer(checks=(check,))
+        return PreflightResult(checks=(check,))
 
-    question = NodeQuestion(type="generic_application")
+    question = PreflightRequest(type="generic_application")
     shown = show_checks(world, PROGRAM, question, {1: answer(""), 2: answer("it is used by 02:00:00:00:00:01")})
     (check,) = shown.checks
     assert (check.passed, check.failed_on, check.what) == (False, ("node2",), "it is used by 02:00:00:00:00:01")

@@ -272,8 +272,8 @@ def test_node_without_database_names_the_voters_that_it_does_not_hear() -> None:
 
 
 def test_node_that_has_never_reached_the_database_reports_this_from_its_start() -> None:
-    runs = silence_problem(1.0, lease_over=False, has_answered=False)
-    alone = silence_problem(1.0, lease_over=True, has_answered=False)
+    runs = silence_problem(1.0, lease_over=False, has_responded=False)
+    alone = silence_problem(1.0, lease_over=True, has_responded=False)
     assert runs is not None
     assert alone is not None
     assert (runs.code, alone.code) == ("database_unread", "database_unread_and_no_lease")

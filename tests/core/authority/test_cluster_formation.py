@@ -9,7 +9,7 @@ from quorate.core.authority.authority_view import AuthorityView
 from quorate.core.authority.cluster_formation import Formation
 from quorate.core.authority.forced_epoch import forced_epoch
 from quorate.core.authority.messages import Heard, Peer, Report
-from quorate.core.authority.step_context import Answered, CommitRequest, StepContext, Unknown
+from quorate.core.authority.step_context import CommitRequest, Responded, StepContext, Unknown
 from quorate.core.authority.timings import FAST
 from quorate.model import keys
 from quorate.model.base import decode, encode
@@ -68,8 +68,8 @@ class World:
         """Record the suspicion of that node, and report the answer."""
         suspicion = SuspicionRecord(id="1.b.f1", author=1, epoch=3)
         revision = self.member(node, up=True, suspicion=suspicion)
-        outcome = Answered(self.now, Committed(Position(1, revision), succeeded=True))
-        self.formation.answered(purposes.SuspectBeforeForming(f"{node}.a"), outcome, self.now)
+        outcome = Responded(self.now, Committed(Position(1, revision), succeeded=True))
+        self.formation.handle_outcome(purposes.SuspectBeforeForming(f"{node}.a"), outcome, self.now)
 
 
 def test_starting_node_suspects_the_coordinator_only_after_the_suspicion_time() -> None:
@@ -146,7 +146,7 @@ def test_suspicion_stays_when_an_attempt_of_unknown_outcome_is_made_void() -> No
     world.step(FAST.suspicion_s)
     world.suspicion_answered(2)
     world.step(FAST.declaration_wait_s * 1.01)
-    world.formation.answered(purposes.Form(), Unknown(), world.now)
+    world.formation.handle_outcome(purposes.Form(), Unknown(), world.now)
     settle = next(request for request in world.step() if request.purpose == purposes.SettleForming())
     (write,) = settle.writes
     assert isinstance(write, Put)

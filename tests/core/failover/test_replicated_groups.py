@@ -16,11 +16,11 @@ from quorate.control.local_time import decision_time_at
 from quorate.control.nodes.confirm_off import confirm_off
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.authority.step_context import Answered, CommitRequest
+from quorate.core.authority.step_context import CommitRequest, Responded
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.remedies import steps_to_accept_group
 from quorate.core.explain.replicas import describe_replicas
-from quorate.core.failover.replica_answers import ANSWER_WITHIN_S
+from quorate.core.failover.replica_answers import REPORT_TIMEOUT_S
 from quorate.core.forecast.losses import loss_of
 from quorate.core.forecast.no_failover_target import find_groups_without_target
 from quorate.core.forecast.simulate import predict
@@ -80,9 +80,9 @@ class ReplicatedCluster(SmallCluster):
                 self._obey_order(node, wanted)
             elif isinstance(wanted, CommitRequest) and all(map(self.holds, wanted.guards)):
                 self.commit(wanted.guards, wanted.writes)
-                answered = Answered(self.now, Committed(Position(1, self.view.position.revision), succeeded=True))
+                answered = Responded(self.now, Committed(Position(1, self.view.position.revision), succeeded=True))
                 assert isinstance(wanted.purpose, purposes.ReportReplica)
-                group_owner.replicas.answered(wanted.purpose.resource, wanted, answered)
+                group_owner.replicas.on_outcome(wanted.purpose.resource, wanted, answered)
         return busy
 
     def _report(self, node: int, group_owner: GroupOwner) -> None:
@@ -388,7 +388,7 @@ def test_newest_replica_is_awaited_if_its_node_is_up() -> None:
     cluster.down(3)
     cluster.up(1)
     cluster.run()
-    cluster.now += ANSWER_WITHIN_S + 1
+    cluster.now += REPORT_TIMEOUT_S + 1
     cluster.run()
     assert cluster.view.assignments["g"].record.owner == 1
 

@@ -43,8 +43,8 @@ class Machine:
         receipt = self.sessions.heartbeat(
             envelope, sender.node, sender.life, sent + sender.clock, network, now + self.clock, S
         )
-        if receipt.answer and answers:
-            back = self.sessions.answer(envelope, sent + sender.clock)
+        if receipt.needs_reply and answers:
+            back = self.sessions.reply_envelope(envelope, sent + sender.clock)
             sender.sessions.heartbeat(back, self.node, self.life, now + self.clock, network, now + sender.clock, S)
         return receipt
 
@@ -273,8 +273,8 @@ def test_nodes_stop_answering_each_other_if_the_path_is_slower_than_suspicion() 
     for _ in range(5):
         arrived = at + 2 * S
         receipt = receiver[1].heartbeat(envelope, sender[0], SenderIdentity("x", "b"), at, "a", arrived, S)
-        if not receipt.answer:
+        if not receipt.needs_reply:
             return
-        envelope, at = receiver[1].answer(envelope, at), arrived
+        envelope, at = receiver[1].reply_envelope(envelope, at), arrived
         sender, receiver = receiver, sender
     pytest.fail("they still answer each other")

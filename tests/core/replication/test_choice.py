@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from quorate.core.replication.choice import (
-    MissingAnswers,
-    answers,
-    missing_answers,
+    MissingReports,
+    missing_reports,
     newest,
+    reported_positions,
     with_new_primary,
     without_given_up,
 )
@@ -41,30 +41,30 @@ def test_survivors_with_equal_reports_before_the_end_are_asked_again() -> None:
         C: ReplicaStatus(incarnation="c", number=4, data="data", position=at(3, 100), complete=True),
     }
     durability = record(any_one_of(A, B, C))
-    assert missing_answers(durability, answers(statuses, durability, 5)) == (
-        MissingAnswers(primary=A, nodes=(C,), needed=1),
+    assert missing_reports(durability, reported_positions(statuses, durability, 5)) == (
+        MissingReports(primary=A, nodes=(C,), needed=1),
     )
     statuses[C] = ReplicaStatus(incarnation="c", number=5, data="data", position=at(3, 100), complete=True)
-    assert newest(answers(statuses, durability, 5), (C,)) == B
+    assert newest(reported_positions(statuses, durability, 5), (C,)) == B
 
 
 def test_one_healthy_replica_is_not_enough_if_the_others_may_have_more() -> None:
     """A and B lose power together. Only C answers."""
-    assert missing_answers(record(any_one_of(A, B, C)), {C: at(3, 100)})
+    assert missing_reports(record(any_one_of(A, B, C)), {C: at(3, 100)})
 
 
 def test_answer_must_be_enough_for_every_record() -> None:
     """B was promoted with changes that only it has, and went on with C, which had not caught up. B dies."""
     promoted = with_new_primary(record(any_one_of(A, B, C)), B, {B: at(3, 150), C: at(3, 100)}, Policy())
     assert promoted.durability == (any_one_of(A, B, C), any_one_of(B, C))
-    assert missing_answers(promoted, {C: at(3, 120)}) == (MissingAnswers(primary=A, nodes=(B,), needed=1),)
-    assert not missing_answers(promoted, {A: at(3, 150), C: at(3, 120)})
+    assert missing_reports(promoted, {C: at(3, 120)}) == (MissingReports(primary=A, nodes=(B,), needed=1),)
+    assert not missing_reports(promoted, {A: at(3, 150), C: at(3, 120)})
 
 
 def test_primary_that_went_on_alone_is_needed() -> None:
     alone = record(any_one_of(A, B), any_one_of(A))
-    assert missing_answers(alone, {B: at(3, 100)}) == (MissingAnswers(primary=A, nodes=(), needed=0),)
-    assert not missing_answers(alone, {A: at(3, 90)})
+    assert missing_reports(alone, {B: at(3, 100)}) == (MissingReports(primary=A, nodes=(), needed=0),)
+    assert not missing_reports(alone, {A: at(3, 90)})
 
 
 def test_longer_history_of_a_previous_primary_is_not_newer() -> None:
@@ -81,7 +81,7 @@ def test_replica_that_has_less_than_it_reported_does_not_count() -> None:
     status = ReplicaStatus(
         incarnation="b", number=5, data="data", position=at(3, 80), highest=at(3, 100), complete=True
     )
-    assert answers({B: status}, record(any_one_of(A, B)), 5) == {}
+    assert reported_positions({B: status}, record(any_one_of(A, B)), 5) == {}
 
 
 def test_replica_whose_changes_were_given_up_is_not_chosen_for_its_generation() -> None:

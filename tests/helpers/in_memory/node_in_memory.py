@@ -39,7 +39,7 @@ from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import StorageKind
 from quorate.model.records import Delete, Put
-from quorate.model.resources.node_check import NodeAnswer, NodeCheck, NodeQuestion
+from quorate.model.resources.node_check import NodeCheck, PreflightRequest, PreflightResult
 from quorate.model.resources.workload import Assignment, GroupStatus, ResourceState, ResourceStatus, should_be_online
 from quorate.model.users import RoleName, UserCertificate
 from quorate.model.versions import RELEASE
@@ -137,8 +137,8 @@ class NodeInMemory:
     async def describe_machine(self) -> MachineDescription:
         return await self.support.describe(f"node{self.node}", self.now_s)
 
-    async def check_node(self, question: NodeQuestion) -> NodeAnswer | None:
-        return NodeAnswer(checks=self.checks.get(question.type, ()))
+    async def check_node(self, request: PreflightRequest) -> PreflightResult | None:
+        return PreflightResult(checks=self.checks.get(request.type, ()))
 
     async def control(self, resource: str, verb: str, body: Json) -> ControlAnswer:
         self.controlled.append((resource, verb, body))

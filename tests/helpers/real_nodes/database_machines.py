@@ -28,7 +28,7 @@ def sql(scenario: Scenario, node: str, statement: str) -> str:
 
 
 def owner(scenario: Scenario) -> str:
-    return str(scenario.ask("group", "show", "db")["owner"])
+    return str(scenario.cli_json("group", "show", "db")["owner"])
 
 
 def check_rows(scenario: Scenario, rows: str, backups: int = 0) -> None:

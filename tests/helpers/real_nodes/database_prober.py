@@ -60,7 +60,7 @@ async def _write(sources: list[str], first: int, record: TextIO) -> None:
                     while True:
                         row += CLIENTS
                         async with asyncio.timeout(TIMEOUT_S):
-                            await session.ask(f"INSERT INTO written VALUES ({row})")
+                            await session.execute(f"INSERT INTO written VALUES ({row})")
                         record.write(f"{boot_time_s():.4f} {row}\n")
         await asyncio.sleep(PAUSE_S)
 

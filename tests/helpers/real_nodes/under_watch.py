@@ -184,7 +184,7 @@ class Cluster:
         self.until_answering(PREFERRED_NODE)
 
     def _is_complete(self) -> bool:
-        status = self.scenario.ask("status")
+        status = self.scenario.cli_json("status")
         store, nodes = status["store"], status["nodes"]
         assert isinstance(store, dict)
         assert isinstance(nodes, list)

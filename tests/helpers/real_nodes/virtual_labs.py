@@ -211,7 +211,7 @@ class Machines:
 
     def set_link(self, number: int, network: str, *, up: bool) -> None:
         """Pull or plug a cable. Other than with `lab.cut`, the machine sees that the link is lost."""
-        qemu.ask(self.lab.directory / self.lab.machine(number).name, "set_link", name=network, up=up)
+        qemu.qmp_command(self.lab.directory / self.lab.machine(number).name, "set_link", name=network, up=up)
 
 
 @contextlib.contextmanager

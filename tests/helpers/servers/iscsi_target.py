@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from quorate.adapters.scsi.commands import Answer, Status, Transport
+from quorate.adapters.scsi.commands import ScsiResponse, Status, Transport
 
 TARGET = "iqn.2026-11.test.quorate:disk"
 DISK_BYTES = 16 << 20
@@ -85,14 +85,14 @@ class Session:
         self._library.iscsi_disconnect(self._context)
         self._library.iscsi_destroy_context(self._context)
 
-    def send(self, command: bytes, data: bytes) -> Answer:
+    def send(self, command: bytes, data: bytes) -> ScsiResponse:
         out = _OutData(len(data), data)
         return self._call(command, _WRITE if data else _NONE, len(data), ctypes.byref(out) if data else None)
 
-    def receive(self, command: bytes, count_bytes: int) -> Answer:
+    def receive(self, command: bytes, count_bytes: int) -> ScsiResponse:
         return self._call(command, _READ, count_bytes, None)
 
-    def _call(self, command: bytes, direction: int, count_bytes: int, out: object) -> Answer:
+    def _call(self, command: bytes, direction: int, count_bytes: int, out: object) -> ScsiResponse:
         block = (ctypes.c_ubyte * len(command)).from_buffer_copy(command)
         task = self._library.scsi_create_task(
             ctypes.c_int(len(command)), block, ctypes.c_int(direction), ctypes.c_int(count_bytes)
@@ -107,7 +107,7 @@ class Session:
             answer = done.contents
             received = buffer.raw[: count_bytes - (answer.residual if answer.residual_status == _UNDERFLOW else 0)]
             sensed = answer.status == Status.CHECK_CONDITION
-            return Answer(
+            return ScsiResponse(
                 answer.status & 0xFF,
                 received if answer.status == Status.GOOD else b"",
                 answer.sense.key if sensed else 0,
@@ -125,10 +125,10 @@ class Cable:
         self.is_plugged = self.is_enabled = True
         self.before: Callable[[], None] = lambda: None
 
-    def send(self, command: bytes, data: bytes) -> Answer:
+    def send(self, command: bytes, data: bytes) -> ScsiResponse:
         return self._reached().send(command, data)
 
-    def receive(self, command: bytes, count_bytes: int) -> Answer:
+    def receive(self, command: bytes, count_bytes: int) -> ScsiResponse:
         return self._reached().receive(command, count_bytes)
 
     def disable(self) -> None:

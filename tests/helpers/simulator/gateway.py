@@ -44,7 +44,7 @@ class Gateway:
 
     def _pause(self, node: int, judge: CheckJudge, next_s: float) -> None:
         world = self._world
-        if world.now < next_s and not judge.is_asked():
+        if world.now < next_s and not judge.needs_recheck():
             world.at(world.now + LOOK_S, lambda: self._pause(node, judge, next_s))
             return
         problem, then_s = "no answer" if node in self.lost else "", world.now + CHECK.interval_ms / 1000

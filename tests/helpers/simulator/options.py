@@ -10,7 +10,7 @@ from typing import Literal
 
 from quorate.core.authority.heartbeat_intervals import Paces
 from quorate.core.authority.timings import DEFAULT, LeaseTimes, Pace, Timings
-from quorate.core.quorum.member_age import ANSWER_LIMIT_S
+from quorate.core.quorum.member_age import RESPONSE_TIMEOUT_S
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.model.base import LocalValue
 from quorate.model.nodes import ProfileName
@@ -172,7 +172,7 @@ class Options(LocalValue):
     @property
     def recovery_timeout_s(self) -> float:
         """The time in seconds after the last fault within which all groups that can be online must be online."""
-        return 1.5 * self.service_start_s + recovery_bound_s(self.slowest) + ANSWER_LIMIT_S + ROOM_S
+        return 1.5 * self.service_start_s + recovery_bound_s(self.slowest) + RESPONSE_TIMEOUT_S + ROOM_S
 
     @property
     def slowest(self) -> Timings:

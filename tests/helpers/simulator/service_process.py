@@ -12,13 +12,13 @@ from twins.store_engine import MemoryEngine
 
 from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
 from quorate.core.authority.step_context import (
-    Answered,
     CommitRequest,
     Note,
     NotExecuted,
     Outcome,
     ReadRequest,
     Request,
+    Responded,
     Unknown,
 )
 from quorate.core.authority.timings import PROFILES, LeaseTimes
@@ -314,7 +314,7 @@ class SimService:
         def made(result: Snapshot | Committed | None, *, sure: bool) -> None:
             outcome: Outcome
             if result is not None:
-                outcome = Answered(sent, result)
+                outcome = Responded(sent, result)
                 self._count_older(result)
             else:
                 outcome = NotExecuted() if sure or isinstance(request, ReadRequest) else Unknown()

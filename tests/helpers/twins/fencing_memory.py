@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from quorate.model.base import MutableState, field
-from quorate.ports.fencing import AgentAnswer
+from quorate.ports.fencing import AgentResult
 
 
 class MemoryAgents(MutableState, dict=True):  # tests replace methods
@@ -14,7 +14,7 @@ class MemoryAgents(MutableState, dict=True):  # tests replace methods
     plugs: dict[str, bool] = {}
     """Says for the name of each plug if the plug is on."""
     installed: set[str] = field(default_factory=lambda: {"fence_twin"})
-    answers: list[AgentAnswer] = []
+    answers: list[AgentResult] = []
     """The answers that the next calls return, whatever their action is."""
     calls: list[dict[str, str]] = []
 
@@ -22,27 +22,27 @@ class MemoryAgents(MutableState, dict=True):  # tests replace methods
         """Return True if a fence agent with this name is installed."""
         return agent in self.installed
 
-    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> AgentAnswer:
+    async def call(self, agent: str, inputs: Mapping[str, str], timeout_s: float) -> AgentResult:
         """Carry out the action on the plug in memory, or return the next answer that a test has set."""
         del timeout_s
         self.calls.append(dict(inputs))
         plug = inputs.get("plug", "")
         if not self.has(agent):
-            return AgentAnswer(None, f"there is no agent {agent} on this machine")
+            return AgentResult(None, f"there is no agent {agent} on this machine")
         if self.answers:
             return self.answers.pop(0)
         match inputs.get("action"):
             case "monitor":
-                return AgentAnswer(0)
+                return AgentResult(0)
             case _ if plug not in self.plugs:
-                return AgentAnswer(1, f"no plug {plug}")
+                return AgentResult(1, f"no plug {plug}")
             case "status":
-                return AgentAnswer(0 if self.plugs[plug] else 2)
+                return AgentResult(0 if self.plugs[plug] else 2)
             case "off":
                 self.plugs[plug] = False
-                return AgentAnswer(0)
+                return AgentResult(0)
             case "on" | "reboot":
                 self.plugs[plug] = True
-                return AgentAnswer(0)
+                return AgentResult(0)
             case action:
-                return AgentAnswer(1, f"no action {action}")
+                return AgentResult(1, f"no action {action}")

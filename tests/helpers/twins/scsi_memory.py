@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import struct
 
-from quorate.adapters.scsi.commands import Action, Answer, Status, Writers
+from quorate.adapters.scsi.commands import Action, ScsiResponse, Status, Writers
 
-GOOD, CONFLICT = Answer(Status.GOOD), Answer(Status.RESERVATION_CONFLICT)
+GOOD, CONFLICT = ScsiResponse(Status.GOOD), ScsiResponse(Status.RESERVATION_CONFLICT)
 _WRITE = 0x2A
 
 
@@ -29,15 +29,15 @@ class MemorySession:
     def __init__(self, target: MemoryTarget) -> None:
         self._disk = target
 
-    def receive(self, command: bytes, count_bytes: int) -> Answer:
+    def receive(self, command: bytes, count_bytes: int) -> ScsiResponse:
         disk = self._disk
         if command[1] == 0:
             content = b"".join(key.to_bytes(8) for key in disk.keys.values())
         else:
             content = struct.pack(">Q5xB2x", disk.keys[disk.holder], disk.writers) if disk.holder else b""
-        return Answer(Status.GOOD, struct.pack(">II", 0, len(content)) + content)
+        return ScsiResponse(Status.GOOD, struct.pack(">II", 0, len(content)) + content)
 
-    def send(self, command: bytes, data: bytes) -> Answer:
+    def send(self, command: bytes, data: bytes) -> ScsiResponse:
         disk = self._disk
         if command[0] == _WRITE:
             is_registrant = disk.writers == Writers.REGISTRANTS and self in disk.keys
@@ -51,7 +51,7 @@ class MemorySession:
             return GOOD
         return self._as_registrant(action, other, command[2]) if key else CONFLICT
 
-    def _as_registrant(self, action: Action, victim: int, writers: int) -> Answer:
+    def _as_registrant(self, action: Action, victim: int, writers: int) -> ScsiResponse:
         disk = self._disk
         if action == Action.RESERVE:
             if disk.holder and (disk.holder, disk.writers) != (self, writers):

@@ -31,7 +31,7 @@ def start(scenario: Scenario, *words: str) -> tuple[int, str]:
 
 def is_said_to_be_forced(scenario: Scenario) -> bool:
     """Return True if the status reports that the quorum was forced."""
-    return "quorum_forced" in str(scenario.ask("status")["problems"])
+    return "quorum_forced" in str(scenario.cli_json("status")["problems"])
 
 
 @pytest.mark.soak
@@ -50,8 +50,8 @@ def test_force_quorum_starts_one_node_without_the_other_and_the_quorum_storage()
         assert status == 0, said
         lab.recipe(lambda _: None, PROGRAM).run(lab.machine(1))
         two.until("node1 is up alone", lambda: two.all_vote(1), 60.0)
-        assert "last-acknowledged" in str(two.ask("group", "list"))
-        assert two.ask("quorum", "show")["model"] == "node_majority"
+        assert "last-acknowledged" in str(two.cli_json("group", "list"))
+        assert two.cli_json("quorum", "show")["model"] == "node_majority"
 
 
 @pytest.mark.timeout(180)
@@ -78,7 +78,7 @@ def test_force_quorum_with_a_light_witness_is_refused_without_its_record() -> No
         lab.power_on(2, PROGRAM)  # the record named this node before
         lab.recipe(lambda _: None, PROGRAM).run(lab.machine(1))
         two.until("both vote", lambda: two.all_vote(2), 60.0)
-        assert two.ask("quorum", "show")["model"] == "light_witness"
+        assert two.cli_json("quorum", "show")["model"] == "light_witness"
         for node in (1, 2):
             assert "lost-with-node2" not in two.cli(node, "group", "list")
 
@@ -133,8 +133,8 @@ def test_force_quorum_keeps_the_last_acknowledged_change_and_lost_nodes_rejoin(t
     assert status == 0, said
     lab.recipe(lambda _: None, PROGRAM).run(lab.machine(1))
     three.until("node1 is up alone", lambda: voters_up(lab) == ["node1"], 60.0)
-    assert "last-acknowledged" in str(three.ask("group", "list"))
-    shown = three.ask("quorum", "show")
+    assert "last-acknowledged" in str(three.cli_json("group", "list"))
+    shown = three.cli_json("quorum", "show")
     assert (shown["forced"], shown["needed"]) == (True, 1)
     assert is_said_to_be_forced(three)
     for node in (2, 3):

@@ -41,7 +41,7 @@ def codes(scenario: Scenario, node: int) -> dict[str, str]:
 
 def voters_up(scenario: Scenario) -> int:
     try:
-        return len(scenario.ask("status")["store"]["voters_up"])  # type: ignore[index]
+        return len(scenario.cli_json("status")["store"]["voters_up"])  # type: ignore[index]
     except LabError:
         return 0
 
@@ -62,7 +62,7 @@ def test_node_with_newer_data_reports_that_the_quorum_storage_went_back(two: Sce
     shutil.copytree(older, shared, dirs_exist_ok=True)
     two.lab.power_on(2, PROGRAM)
     two.until("node2 goes on with what is there", lambda: voters_up(two) == 2, 40.0)
-    assert "acknowledged-11" not in str(two.ask("group", "list"))
+    assert "acknowledged-11" not in str(two.cli_json("group", "list"))
     two.lab.power_on(1, PROGRAM)
     two.until("node1 has kept its copy", lambda: "database_went_back" in codes(two, 1), 60.0)
     kept = next(seen_from_here(two.lab, 1).glob("copy-r*.tar"))

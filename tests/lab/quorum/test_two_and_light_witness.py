@@ -42,7 +42,7 @@ def two() -> Iterator[Scenario]:
 def either(scenario: Scenario) -> bool:
     """Return True if both nodes vote and either of them may go on alone."""
     try:
-        shown = scenario.ask("quorum", "show")
+        shown = scenario.cli_json("quorum", "show")
     except LabError:
         return False
     return bool(shown["settled"]) and shown["further_losses"] == 1
@@ -81,7 +81,7 @@ def lost(scenario: Scenario, machine: str, path: str) -> str:
 
 def groups(scenario: Scenario) -> str:
     try:
-        return str(scenario.ask("group", "list"))
+        return str(scenario.cli_json("group", "list"))
     except LabError:
         return ""
 
@@ -124,9 +124,10 @@ def test_surviving_node_has_every_acknowledged_write_after_a_power_loss(two: Sce
     two.until("the group answers from the other node", lambda: two.answering() == "node2")
     check_nothing_lost(lost(two, "node2", path).split())
     two.until(
-        "node2 is told to go on alone", lambda: "node2 continues alone" in str(two.ask("quorum", "show")["sentences"])
+        "node2 is told to go on alone",
+        lambda: "node2 continues alone" in str(two.cli_json("quorum", "show")["sentences"]),
     )
-    shown = two.ask("quorum", "show")
+    shown = two.cli_json("quorum", "show")
     assert (shown["needed"], shown["further_losses"]) == (1, 0)
     alone = start_writer(two, "node2", "alone", 5.0)
     two.lab.power_on("node1", PROGRAM)
@@ -160,7 +161,7 @@ def test_node_with_old_data_does_not_go_on_alone(two: Scenario) -> None:
 def test_one_of_two_separated_nodes_goes_on_only_if_the_witness_can_be_reached(two: Scenario) -> None:
     for node in (1, 2):
         two.lab.storage(node, available=False)
-    two.until("it is told", lambda: "light_witness_trouble" in str(two.ask("status")))
+    two.until("it is told", lambda: "light_witness_trouble" in str(two.cli_json("status")))
     path = start_writer(two, "node1", "cut", 20.0)
     two.lab.cut("node1", "node2")
     two.until("both have no database and wait", lambda: all(waits(two, node) for node in (1, 2)))
@@ -187,7 +188,7 @@ def test_clients_notice_nothing_when_a_node_stops_or_the_witness_changes(two: Sc
     two.lab.recipe(lambda _: None, PROGRAM).run(two.lab.machine(2))
     two.until("either may go on alone", lambda: either(two), 90.0)
     two.cli(1, "quorum", "set", "node_majority", "--wait", "--timeout", "30")
-    shown = two.ask("quorum", "show")
+    shown = two.cli_json("quorum", "show")
     assert (shown["model"], shown["kind"]) == ("node_majority", "")
     two.cli(1, "quorum", "set", "light_witness", "--share", path, "--wait", "--timeout", "30")
     assert either(two)
@@ -198,7 +199,7 @@ def test_status_says_that_a_change_of_votes_waits_for_the_light_witness(two: Sce
     """Without its record, the change waits until both nodes have said that they no longer use it. One is too slow."""
     two.until("either may go on alone", lambda: either(two), 90.0)
     two.cli(1, "cluster", "set", "lease_ms=120000")
-    coordinator = str(two.ask("status")["coordinator"])
+    coordinator = str(two.cli_json("status")["coordinator"])
     (other,) = {"node1", "node2"} - {coordinator}
     for node in (1, 2):
         two.lab.storage(node, available=False)

@@ -50,7 +50,7 @@ def whole(two: Scenario) -> Iterator[None]:
 
 def holder(scenario: Scenario) -> str:
     try:
-        return str(scenario.ask("quorum", "show")["holder"])
+        return str(scenario.cli_json("quorum", "show")["holder"])
     except LabError:
         return ""
 
@@ -58,7 +58,7 @@ def holder(scenario: Scenario) -> str:
 def up(scenario: Scenario) -> set[str]:
     """Return the nodes that are up, as any node reports them."""
     try:
-        nodes = scenario.ask("node", "list")["nodes"]
+        nodes = scenario.cli_json("node", "list")["nodes"]
     except LabError:
         return set()
     return {str(node["name"]) for node in nodes if node["state"] == "up"}  # type: ignore[attr-defined]
@@ -83,13 +83,13 @@ def test_other_node_takes_group_and_storage_of_a_lost_owner_which_later_gets_the
     two.lab.power_off(victim)
     two.until("the group responds from the other node", lambda: two.answering() == other)
     two.until("it has the storage, too", lambda: holder(two) == other)
-    shown = two.ask("quorum", "show")
+    shown = two.cli_json("quorum", "show")
     assert (shown["needed"], shown["further_losses"]) == (2, 0)
     two.cli(other, "group", "create", "written-while-away")
     two.lab.power_off(other)
     two.lab.power_on(victim, PROGRAM)
     two.until("the lost node has the group, alone", lambda: two.answering() == victim, 40.0)
-    check_nothing_lost({"written-while-away"} - group_names(two.ask("group", "list")))
+    check_nothing_lost({"written-while-away"} - group_names(two.cli_json("group", "list")))
     two.cli(victim, "group", "delete", "written-while-away")
 
 
@@ -106,7 +106,7 @@ def test_group_stays_online_when_the_quorum_storage_fails_and_returns(two: Scena
         two.lab.storage(node, available=False)
     try:
         two.until("the quorum resource is missed", lambda: not two.all_vote(3), 20.0)
-        two.until("it is told", lambda: "quorum_storage_unreachable" in str(two.ask("status")["problems"]))
+        two.until("it is told", lambda: "quorum_storage_unreachable" in str(two.cli_json("status")["problems"]))
     finally:
         for node in (1, 2):
             two.lab.storage(node, available=True)
@@ -119,11 +119,11 @@ def test_group_stays_online_when_the_quorum_storage_fails_and_returns(two: Scena
 def test_quorum_model_can_be_changed_while_the_group_stays_online(two: Scenario) -> None:
     server = two.server_pid(two.lab.machine(1))
     two.cli(1, "quorum", "set", "node_majority", "--wait", "--timeout", "40")
-    shown = two.ask("quorum", "show")
+    shown = two.cli_json("quorum", "show")
     assert (shown["needed"], len(shown["voters"])) == (2, 2)  # type: ignore[arg-type]
     path = two.lab.plan.quorum_path(two.lab.directory)
     two.cli(2, "quorum", "set", "disk_only", "--directory", path, "--wait", "--timeout", "50")
-    shown = two.ask("quorum", "show")
+    shown = two.cli_json("quorum", "show")
     assert [voter["name"] for voter in shown["voters"] if voter["votes"]] == ["quorum resource"]  # type: ignore[attr-defined]
     assert two.server_pid(two.lab.machine(1)) == server
     away = "node2" if holder(two) == "node1" else "node1"
@@ -141,7 +141,7 @@ def test_quorum_model_can_be_changed_while_the_group_stays_online(two: Scenario)
 @pytest.mark.soak
 def test_new_empty_directory_can_have_the_name_of_a_previous_quorum_storage(two: Scenario) -> None:
     two.cli(1, "quorum", "set", "node_majority", "--wait", "--timeout", "40")
-    two.until("the storage is given up", lambda: two.ask("quorum", "show")["path"] == "")
+    two.until("the storage is given up", lambda: two.cli_json("quorum", "show")["path"] == "")
     for part in (two.lab.directory / SHARED_DIRECTORY).iterdir():
         shutil.rmtree(part) if part.is_dir() else part.unlink()
     path = two.lab.plan.quorum_path(two.lab.directory)
@@ -216,7 +216,7 @@ def test_group_stays_online_when_writes_to_the_quorum_storage_hang(
     freezing("--freeze")
     try:
         two.until("the quorum resource is missed", lambda: not two.all_vote(3), 20.0)
-        two.until("it is told", lambda: "quorum_storage_unreachable" in str(two.ask("status")["problems"]))
+        two.until("it is told", lambda: "quorum_storage_unreachable" in str(two.cli_json("status")["problems"]))
         two.cli(2, "group", "create", "written-meanwhile")
     finally:
         freezing("--unfreeze")

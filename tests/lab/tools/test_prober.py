@@ -92,7 +92,7 @@ def test_prober_keeps_its_rate_when_a_server_does_not_answer(tmp_path: Path) -> 
     assert len(probes) >= ENOUGH, "a question was asked although all earlier ones were still open"
     assert {probe.result for probe in probes} == {"limit"}
     assert min(probe.latency_ms for probe in probes) >= 250
-    assert any(later.sent_ms < earlier.answered_ms for earlier, later in zip(probes, probes[5:], strict=False))
+    assert any(later.sent_ms < earlier.completed_ms for earlier, later in zip(probes, probes[5:], strict=False))
 
 
 def test_refused_connection_is_recorded_with_the_name_of_its_error(tmp_path: Path) -> None:

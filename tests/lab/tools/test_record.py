@@ -123,13 +123,13 @@ def test_outages_of_random_records_agree_with_a_simple_calculation(
     """Service was down at a time if the last good probe sent before it and the next answer are far apart."""
     record = [Probe(10.0 * place, "ok" if good else "limit", latency) for place, (good, latency) in enumerate(draws)]
     served = [probe for probe in record if probe.ok]
-    record_end = max(probe.answered_ms for probe in record)
+    record_end = max(probe.completed_ms for probe in record)
     found = outages(record, threshold)
     for earlier, later in pairwise(found):
         assert earlier.end_ms is not None
         assert earlier.end_ms <= later.begin_ms
     for probe in served[:-1] if record[-1].ok else served:
-        recovery = min((other.answered_ms for other in served if other.sent_ms > probe.sent_ms), default=record_end)
+        recovery = min((other.completed_ms for other in served if other.sent_ms > probe.sent_ms), default=record_end)
         told = any(one.begin_ms <= probe.sent_ms and recovery <= one.begin_ms + one.length_ms + 1e-9 for one in found)
         assert told or recovery - probe.sent_ms <= threshold
     assert all(one.length_ms > threshold for one in found)

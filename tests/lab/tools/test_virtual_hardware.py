@@ -73,7 +73,7 @@ def test_answer_of_qemu_is_found_between_its_events(own: Path) -> None:
     with socket.create_server(str(own / "monitor"), family=socket.AF_UNIX) as listener:
         thread = threading.Thread(target=answer, args=(listener,))
         thread.start()
-        assert qemu.ask(own, "query-status") == {"running": False}
+        assert qemu.qmp_command(own, "query-status") == {"running": False}
         thread.join()
     with pytest.raises(LabError, match=r"blockdev-reopen failed on node1: .*refused"):
         qemu.set_failing(own, "data1", failing=True, running=True)

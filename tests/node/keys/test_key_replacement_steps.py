@@ -22,9 +22,9 @@ from quorate.model.nodes import EvictedNode, NodeSpec
 from quorate.model.shared_keys import KeyChange, KeyStatus, certificates
 from quorate.node.keys import key_files
 from quorate.node.keys.certificate_renewal import AUTHORITY_WARN_DAYS, CertificateRenewalTask
-from quorate.node.keys.key_replacement import ASK_ANYWAY_EVERY, KeyReplacementTask
+from quorate.node.keys.key_replacement import FETCH_ANYWAY_EVERY, KeyReplacementTask
 from quorate.node.setup.join import load_or_make_key
-from quorate.schema.cluster import KeysAnswer
+from quorate.schema.cluster import KeysResponse
 
 FIRST = KeyStatus(number=1, step="done")
 
@@ -56,13 +56,13 @@ class Nodes:
         self.parts = {node: self._part(node) for node in self.directories}
 
     def _part(self, node: int) -> KeyReplacementTask:
-        async def ask(spec: NodeSpec) -> KeysAnswer | None:
+        async def ask(spec: NodeSpec) -> KeysResponse | None:
             self.askers.add(node)
             if spec.node in self.off:
                 return None
             if node in self.evicted:
-                return KeysAnswer(evicted=EvictedNode(node=node, name="", at="", at_s=0.0))
-            return KeysAnswer(held=key_files.read_keys(self.directories[spec.node]))
+                return KeysResponse(evicted=EvictedNode(node=node, name="", at="", at_s=0.0))
+            return KeysResponse(held=key_files.read_keys(self.directories[spec.node]))
 
         async def changed(trusted: bool) -> None:
             self.restarts += [node] * trusted
@@ -193,7 +193,7 @@ async def test_node_that_hears_most_others_seldom_asks_for_keys_while_the_databa
         ]
         await nodes.parts[node].check(silent=True)
     assert nodes.askers == {2}
-    for _ in range(ASK_ANYWAY_EVERY):
+    for _ in range(FETCH_ANYWAY_EVERY):
         await nodes.parts[1].check(silent=True)
     assert nodes.askers == {1, 2}, "all nodes that it hears may have missed a replacement"
 

@@ -54,7 +54,7 @@ async def agent(tmp_path: Path) -> AsyncIterator[Agent]:
 
         async def answer(request: ProgramRequest) -> ProgramAnswer:
             request_id = f"{world.engine.engine.revision}"
-            found = await requests.answer("shared", RequestToCluster(request_id, resource, 1, request))
+            found = await requests.handle("shared", RequestToCluster(request_id, resource, 1, request))
             assert found is not None
             return found
 

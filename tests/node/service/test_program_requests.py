@@ -40,7 +40,7 @@ class Node:
         resource = next(own for own, known in self.world.view.resources.items() if known.record.name == name)
         message = ProgramRequest(method=method, path=path, body=body, condition=condition)
         number = request or f"{method}{path}{self.world.engine.engine.revision}"
-        answer = await self.requests.answer("shared", RequestToCluster(number, resource, self.token, message))
+        answer = await self.requests.handle("shared", RequestToCluster(number, resource, self.token, message))
         await self.world.caught_up()
         return answer
 

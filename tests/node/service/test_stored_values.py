@@ -44,7 +44,7 @@ class Owner:
 
     async def ask(self, resource: str, request: ProgramRequest) -> ProgramAnswer:
         message = RequestToCluster(str(next(self._numbers)), self.ids[resource], 1, request)
-        answer = await self._requests.answer("shared", message)
+        answer = await self._requests.handle("shared", message)
         assert answer is not None
         return answer
 

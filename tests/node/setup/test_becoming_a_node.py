@@ -25,9 +25,9 @@ from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.base import replace as changed
-from quorate.model.enrolment import EnrolmentAnswer, EnrolmentRequest
+from quorate.model.enrolment import EnrolmentRequest, EnrolmentResponse
 from quorate.model.problems import Refused
-from quorate.model.quorum.witness_host import WitnessAnswer, WitnessRequest
+from quorate.model.quorum.witness_host import WitnessRequest, WitnessResponse
 from quorate.node.config.identity import Identity, load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings, load
@@ -227,7 +227,7 @@ def joining(word: str, **fields: object) -> SetupOptions:
     return SetupOptions(token=word, **given)  # type: ignore[arg-type]
 
 
-def never(token: JoinToken, request: EnrolmentRequest) -> EnrolmentAnswer:
+def never(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
     raise AssertionError(f"nobody should be asked: {token} {request}")
 
 
@@ -251,7 +251,7 @@ class RunningNode:
         ports = self.server.ports
         return encode_token(JoinToken((("127.0.0.1", ports[0]),), token.fingerprint, token.secret, token.expires_s))
 
-    async def join(self, options: SetupOptions, asking: Enrol = enrol, machine: str = "machine") -> EnrolmentAnswer:
+    async def join(self, options: SetupOptions, asking: Enrol = enrol, machine: str = "machine") -> EnrolmentResponse:
         file_paths = FilePaths(self.root / machine)
         return await asyncio.get_running_loop().run_in_executor(None, join_cluster, file_paths, options, asking)
 
@@ -298,7 +298,7 @@ async def test_machine_joins_a_cluster_with_a_token_that_works_only_once(running
 async def test_repeated_join_after_a_lost_answer_gets_the_same_node_number(running: RunningNode) -> None:
     word = await running.token()
 
-    def loses_the_answer(token: JoinToken, request: EnrolmentRequest) -> EnrolmentAnswer:
+    def loses_the_answer(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
         enrol(token, request)
         raise OutcomeUnknown([])
 
@@ -394,7 +394,7 @@ async def test_machine_with_a_wrong_clock_is_told_so(
     word, wrong_s, gmtime = await running.token(), running.world.now_s + days * 86_400, time.gmtime
     monkeypatch.setattr(time, "gmtime", lambda at_s=wrong_s: gmtime(at_s))
 
-    def with_wrong_clock(token: JoinToken, request: EnrolmentRequest) -> EnrolmentAnswer:
+    def with_wrong_clock(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
         assert request.time_s
         return enrol(token, changed(request, time_s=wrong_s))
 
@@ -407,7 +407,7 @@ async def test_machine_with_a_wrong_clock_is_told_so(
 
 
 async def test_join_with_impossible_ports_is_refused(running: RunningNode) -> None:
-    def odd(token: JoinToken, request: EnrolmentRequest) -> EnrolmentAnswer:
+    def odd(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
         return enrol(token, changed(request, api_port=-1, heartbeat_port=70_000))
 
     with pytest.raises(Refused) as caught:
@@ -433,12 +433,12 @@ async def test_only_the_hash_of_a_token_is_stored(running: RunningNode) -> None:
 async def test_witness_host_refuses_a_cluster_with_an_unsafe_id_name_or_profile(
     running: RunningNode, odd: dict[str, str]
 ) -> None:
-    def answers(token: JoinToken, request: WitnessRequest) -> WitnessAnswer:
+    def answers(token: JoinToken, request: WitnessRequest) -> WitnessResponse:
         signed, authority, key_progress = running.world.signer.witness_keys(
             request.certificate_request, "third", "127.0.0.1"
         )
         given = {"cluster_id": str(uuid.UUID(int=1)), "cluster_name": "alpha", "profile": "fast", **odd}
-        return WitnessAnswer(**given, nodes=(), certificate=signed, authority=authority, key_progress=key_progress)
+        return WitnessResponse(**given, nodes=(), certificate=signed, authority=authority, key_progress=key_progress)
 
     with pytest.raises(Refused) as caught:
         join_as_witness(FilePaths(running.root / "third"), await running.token(), "third", "127.0.0.1", None, answers)

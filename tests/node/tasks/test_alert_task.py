@@ -12,7 +12,7 @@ from in_memory.task_context import GivenContext
 from loop_clock import leap
 from twins.alerts_memory import MemoryAlertSender
 
-from quorate.client.connection import ANSWER_LIMIT_S
+from quorate.client.connection import RESPONSE_TIMEOUT_S
 from quorate.control.cluster.alert_receivers import (
     TEST_TIMEOUT_S,
     change_receiver,
@@ -130,7 +130,7 @@ async def test_receiver_that_never_answers_delays_nobody_else(tmp_path: Path) ->
         world.alert_sender = sender
         tested = await check_receiver(world, "slow", timeout_s=0.01)
         assert (tested.succeeded, tested.problem) == (False, "no response within 0.01 s")
-        assert TEST_TIMEOUT_S < ANSWER_LIMIT_S, "the answer must come before the client gives up"
+        assert TEST_TIMEOUT_S < RESPONSE_TIMEOUT_S, "the answer must come before the client gives up"
 
 
 async def test_one_slow_search_does_not_delay_the_next_alert_for_minutes(tmp_path: Path) -> None:

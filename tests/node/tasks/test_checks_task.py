@@ -116,9 +116,9 @@ def test_node_answers_the_failure_of_another_node_with_a_new_try_and_takes_that_
     node.judge.begin_try()
     node.cluster.put(keys.status_check(2, "c"), CheckReport(incarnation=node.cluster.incarnation(2), state="failed"))
     node.judge.end_try("", 5.0, 5.0)
-    assert (node.judge.news(), node.judge.is_asked()) == (None, True), "this try began before the failure"
+    assert (node.judge.news(), node.judge.needs_recheck()) == (None, True), "this try began before the failure"
     assert node.written("++--+") == "p.p.p"
-    assert not node.judge.is_asked()
+    assert not node.judge.needs_recheck()
 
 
 def test_restart_of_the_service_does_not_end_a_failure() -> None:

@@ -17,13 +17,13 @@ import pytest
 from in_memory.node_in_memory import faces_world, make_pki
 
 from quorate.adapters import pki
-from quorate.adapters.etcd.peers import read_answer
+from quorate.adapters.etcd.peers import parse_peer_response
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.api.listeners.unidentified_connections import MAX_UNIDENTIFIED_PER_SOURCE
 from quorate.certificates import read_certificate
 from quorate.control.cluster.users import WARN_DAYS
-from quorate.core.quorum.member_age import ANSWER_LIMIT_S, OlderLog, StartLater
+from quorate.core.quorum.member_age import RESPONSE_TIMEOUT_S, OlderLog, StartLater
 from quorate.files import key_names
 from quorate.files.growing_logs import MAX_LOG_BYTES
 from quorate.model import keys
@@ -242,7 +242,7 @@ async def test_member_of_a_witness_host_does_not_start_if_a_node_has_seen_newer_
         assert await age.may_start(older, (running,), 0.0) == OlderLog((1,))
         assert await age.may_start(newer, (running,), 0.0) == "start"
         assert await age.may_start(newer, (running, witnessed(2)), 0.0) == StartLater(), "node 2 may know more"
-        assert await age.may_start(newer, (running, witnessed(2)), ANSWER_LIMIT_S) == "start"
+        assert await age.may_start(newer, (running, witnessed(2)), RESPONSE_TIMEOUT_S) == "start"
         assert not await age.report(older, (running,), led=False), "the machine was set back while the member ran"
         assert await age.report(older, (running,), led=True), "a majority may need it"
         await server.stop()
@@ -256,10 +256,10 @@ async def test_witness_host_notices_by_itself_that_only_the_directory_of_its_mem
 
 
 def test_report_of_missing_data_counts_only_for_the_members_that_it_names() -> None:
-    named = read_answer(encode(WitnessStatus(witness="lacks data", members=("a1",))))
+    named = parse_peer_response(encode(WitnessStatus(witness="lacks data", members=("a1",))))
     assert [named.lacks_data_of(member) for member in ("a1", "b2", "")] == [True, False, False]
-    assert not read_answer(encode(WitnessStatus(witness="lacks data", members=()))).lacks_data_of("b2")
-    of_earlier_release = read_answer(b'{"witness": "lacks data"}')
+    assert not parse_peer_response(encode(WitnessStatus(witness="lacks data", members=()))).lacks_data_of("b2")
+    of_earlier_release = parse_peer_response(b'{"witness": "lacks data"}')
     assert [of_earlier_release.lacks_data_of(member) for member in ("a1", "")] == [True, False]
 
 

@@ -27,16 +27,16 @@ from quorate.adapters.etcd.connections import (
     problem_of,
     take_message,
 )
-from quorate.adapters.etcd.errors import EtcdError, NoAnswer, NotSent, Refused
+from quorate.adapters.etcd.errors import EtcdError, NoResponse, NotSent, Refused
 from quorate.adapters.etcd.http2 import Connection
 from quorate.adapters.etcd.messages import (
     Alarm,
     AlarmRequest,
     AlarmResponse,
-    Answered,
     CompactionRequest,
     DeleteRangeRequest,
     Empty,
+    HeaderResponse,
     Member,
     MemberAddRequest,
     MemberAddResponse,
@@ -189,24 +189,24 @@ class EtcdClient:
         Set `repeatable` if it is safe to retry. Each attempt then gets only part of the timeout; `attempt_s` can extend
         that part.
         """
-        return await self._ask(
+        return await self._request(
             "KV/Txn", request, TxnResponse, timeout_s=timeout_s, repeatable=repeatable, attempt_s=attempt_s
         )
 
     async def range(self, request: RangeRequest, *, timeout_s: float) -> RangeResponse:
         """Return the keys of one range by a linearizable read."""
-        return await self._ask("KV/Range", request, RangeResponse, timeout_s=timeout_s, repeatable=True)
+        return await self._request("KV/Range", request, RangeResponse, timeout_s=timeout_s, repeatable=True)
 
     async def compact(self, revision: int, *, timeout_s: float = ADMIN_S) -> None:
         """Compact the history before `revision`. Raises Refused if it is already compacted."""
         request = CompactionRequest(revision)
-        await self._ask("KV/Compact", request, Answered, timeout_s=timeout_s, repeatable=False)
+        await self._request("KV/Compact", request, HeaderResponse, timeout_s=timeout_s, repeatable=False)
 
     async def watch(self, endpoint: str, create: WatchCreate, *, silence_s: float) -> AsyncGenerator[WatchResponse]:
         """Yield the responses of one watch on one endpoint.
 
-        The end of the stream is always an error. Raises NoAnswer after `silence_s` without a message, so the watch must
-        request more frequent progress notifications. Also raises NoAnswer as soon as the endpoint becomes suspect,
+        The end of the stream is always an error. Raises NoResponse after `silence_s` without a message, so the watch must
+        request more frequent progress notifications. Also raises NoResponse as soon as the endpoint becomes suspect,
         because heartbeats detect a lost node earlier.
         """
         connections = self._connections
@@ -218,13 +218,13 @@ class EtcdClient:
                 while (message := take_message(content)) is not None:
                     yield _decode(message, WatchResponse)
         except OSError as error:
-            raise NoAnswer(describe_error(error)) from error
+            raise NoResponse(describe_error(error)) from error
         finally:
             connections.give_back(endpoint, connection)
-        raise problem_of(connection.headers) or NoAnswer("etcd ended the watch stream")
+        raise problem_of(connection.headers) or NoResponse("etcd ended the watch stream")
 
     async def _next_part(self, endpoint: str, connection: Connection, silence_s: float) -> bytes:
-        """Return the next chunk of a stream, or b"" at its end. Raises NoAnswer if the endpoint is suspect."""
+        """Return the next chunk of a stream, or b"" at its end. Raises NoResponse if the endpoint is suspect."""
         try:
             async with asyncio.timeout(0.0 if self._is_doubtful(endpoint) else silence_s) as wait:
                 self._waits[wait] = endpoint
@@ -233,7 +233,7 @@ class EtcdClient:
                 finally:
                     self._waits.pop(wait, None)
         except TimeoutError as ended:
-            raise NoAnswer("the node of this endpoint is unreachable") from ended
+            raise NoResponse("the node of this endpoint is unreachable") from ended
 
     # Members and maintenance
 
@@ -248,8 +248,8 @@ class EtcdClient:
         start = prefix.encode()
         end = start[:-1] + bytes([start[-1] + 1])
         request = RangeRequest(start, end, revision=revision, serializable=True)
-        answer = await self._post(endpoint, "KV/Range", request, RangeResponse, timeout_s)
-        return await in_thread(_digest, answer)
+        response = await self._post(endpoint, "KV/Range", request, RangeResponse, timeout_s)
+        return await in_thread(_digest, response)
 
     async def page(self, endpoint: str, path: str) -> str:
         """GET an HTTP path such as `/metrics` from one member, and return the body."""
@@ -274,21 +274,21 @@ class EtcdClient:
                 except Refused as refused:
                     if refused.alarm != "CORRUPT":
                         raise
-                answer = await self._post(endpoint, "Cluster/MemberList", Empty(), MemberListResponse, left_s)
+                response = await self._post(endpoint, "Cluster/MemberList", Empty(), MemberListResponse, left_s)
             except EtcdError as error:
                 if error.is_final:
                     raise
                 self.avoid(endpoint)
                 last = error
             else:
-                return answer.members
+                return response.members
         raise last
 
     async def add_member(self, peer_urls: Sequence[str], *, learner: bool) -> MemberAddResponse:
         """Add a member before it starts. A learner gets all data, but has no vote."""
         request = MemberAddRequest(tuple(peer_urls), isLearner=learner)
         call = "Cluster/MemberAdd"
-        return await self._ask(call, request, MemberAddResponse, timeout_s=ADMIN_S, repeatable=False)
+        return await self._request(call, request, MemberAddResponse, timeout_s=ADMIN_S, repeatable=False)
 
     async def promote_member(self, member_id: int) -> tuple[Member, ...]:
         """Promote a learner to a voting member. Raises Refused if it has not caught up yet."""
@@ -302,8 +302,8 @@ class EtcdClient:
         """Update the peer URLs of a voting member, never of a learner. Idempotent."""
         request = MemberUpdateRequest(member_id, tuple(peer_urls))
         call = "Cluster/MemberUpdate"
-        answer = await self._ask(call, request, MemberListResponse, timeout_s=ADMIN_S, repeatable=True)
-        return answer.members
+        response = await self._request(call, request, MemberListResponse, timeout_s=ADMIN_S, repeatable=True)
+        return response.members
 
     async def alarms(self) -> tuple[Alarm, ...]:
         """Return the alarms of etcd that are active."""
@@ -315,20 +315,20 @@ class EtcdClient:
 
     async def defragment(self, endpoint: str) -> None:
         """Defragment one member's database. The member serves no requests meanwhile."""
-        await self._post(endpoint, "Maintenance/Defragment", Empty(), Answered, DEFRAGMENT_S)
+        await self._post(endpoint, "Maintenance/Defragment", Empty(), HeaderResponse, DEFRAGMENT_S)
 
     # Sending requests
 
     async def _change_member(self, call: str, member_id: int) -> tuple[Member, ...]:
         request = MemberIdRequest(member_id)
-        answer = await self._ask(call, request, MemberListResponse, timeout_s=ADMIN_S, repeatable=False)
-        return answer.members
+        response = await self._request(call, request, MemberListResponse, timeout_s=ADMIN_S, repeatable=False)
+        return response.members
 
     async def _alarm(self, request: AlarmRequest) -> tuple[Alarm, ...]:
         call = "Maintenance/Alarm"
-        return (await self._ask(call, request, AlarmResponse, timeout_s=ADMIN_S, repeatable=True)).alarms
+        return (await self._request(call, request, AlarmResponse, timeout_s=ADMIN_S, repeatable=True)).alarms
 
-    async def _ask(
+    async def _request(
         self,
         call: str,
         request: Message,
@@ -351,7 +351,7 @@ class EtcdClient:
                     min(left_s, max(attempt_s, self._attempt_s)) if repeatable and len(order) > 1 else left_s
                 )
                 try:
-                    answer = await self._post(endpoint, call, request, kind, attempt_timeout_s)
+                    response = await self._post(endpoint, call, request, kind, attempt_timeout_s)
                 except EtcdError as error:
                     if error.is_final:
                         raise
@@ -362,7 +362,7 @@ class EtcdClient:
                     last = error
                 else:
                     self._failed_at = -math.inf
-                    return answer
+                    return response
             pause_s, left_s = self.retry_pause_s, deadline - now()
             if repeatable and left_s > pause_s:
                 await asyncio.sleep(pause_s)
@@ -381,7 +381,7 @@ class EtcdClient:
         *,
         with_leader: bool = True,
     ) -> AnyMessage:
-        content = await self._connections.ask(
+        content = await self._connections.call(
             endpoint, _path(call), encode(request), timeout_s=timeout_s, with_leader=with_leader
         )
         if len(content) > LARGE_BYTES:
@@ -390,9 +390,9 @@ class EtcdClient:
         return _decode(content, kind)
 
 
-def _digest(answer: RangeResponse) -> str:
+def _digest(response: RangeResponse) -> str:
     made = hashlib.sha256()
-    for item in answer.kvs:
+    for item in response.kvs:
         head = f"{len(item.key)} {len(item.value)} {item.create_revision} {item.mod_revision} "
         made.update(head.encode() + item.key + item.value)
     return made.hexdigest()
@@ -402,7 +402,7 @@ def _decode(content: bytes, kind: type[AnyMessage]) -> AnyMessage:
     try:
         return decode(content, kind)
     except ValueError as error:
-        raise NoAnswer(f"the response is not from etcd: {error}") from error
+        raise NoResponse(f"the response is not from etcd: {error}") from error
 
 
 def _path(call: str) -> str:

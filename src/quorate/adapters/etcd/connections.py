@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from functools import lru_cache
 from urllib.parse import unquote, urlsplit
 
-from quorate.adapters.etcd.errors import EtcdError, NoAnswer, NotSent, Refused
+from quorate.adapters.etcd.errors import EtcdError, NoResponse, NotSent, Refused
 from quorate.adapters.etcd.http2 import Connection, Headers
 from quorate.runtime.tasks import start_task
 
@@ -23,7 +23,7 @@ CONNECT_S = 0.25
 KEEP_S = 60.0
 """Seconds after which an idle connection is closed."""
 
-LATE_ANSWER_S = 2.0
+LATE_RESPONSE_S = 2.0
 """Seconds that a connection waits for the response after its caller gave up, so that it can be reused.
 
 A handshake costs as much as several requests. Without reuse, each late response would make a slow member slower."""
@@ -120,8 +120,8 @@ class Connections:
     def give_back(self, endpoint: str, connection: Connection) -> None:
         """Return a connection to the pool, if its request has finished or may finish soon."""
         self._used.discard(connection)
-        if connection.awaits_answer and not self._is_closed:
-            timer = asyncio.get_running_loop().call_later(LATE_ANSWER_S, self._end_wait, connection)
+        if connection.awaits_response and not self._is_closed:
+            timer = asyncio.get_running_loop().call_later(LATE_RESPONSE_S, self._end_wait, connection)
             self._late[connection] = endpoint, timer
         else:
             self._keep_if_free(endpoint, connection)
@@ -140,7 +140,7 @@ class Connections:
         while self._unused and self._unused[0][0] < now - KEEP_S:
             self._unused.pop(0)[2].close()
 
-    async def ask(
+    async def call(
         self, endpoint: str, path: str, message: bytes, *, timeout_s: float, with_leader: bool = True
     ) -> bytes:
         """Make a unary gRPC call, and return the response message. Raises EtcdError."""
@@ -150,7 +150,7 @@ class Connections:
         if problem is not None:
             raise problem
         if len(content) < _PREFIX_BYTES or len(content) != _PREFIX_BYTES + int.from_bytes(content[1:_PREFIX_BYTES]):
-            raise NoAnswer("the response is not from etcd")
+            raise NoResponse("the response is not from etcd")
         return content[_PREFIX_BYTES:]
 
     async def get(self, endpoint: str, path: str, timeout_s: float) -> str:
@@ -160,7 +160,7 @@ class Connections:
         """
         headers, content = await self._exchange(endpoint, head(endpoint, path, method="GET"), b"", timeout_s)
         if headers.get(":status") != "200":
-            raise NoAnswer(f"the member has no page {path}")
+            raise NoResponse(f"the member has no page {path}")
         return content.decode(errors="replace")
 
     async def _exchange(
@@ -171,11 +171,11 @@ class Connections:
         try:
             async with asyncio.timeout_at(began_at + timeout_s):
                 connection.send(headers, content)
-                answer = await connection.read_all()
-                return connection.headers, answer
+                response = await connection.read_all()
+                return connection.headers, response
         except OSError as error:
             self._close_unused(endpoint, began_at)  # only a newer response proves that the member is alive
-            raise NoAnswer(describe_error(error)) from error
+            raise NoResponse(describe_error(error)) from error
         finally:
             self.give_back(endpoint, connection)
 
@@ -215,7 +215,7 @@ def problem_of(headers: Mapping[str, str]) -> EtcdError | None:
     """Return the error in the gRPC status of a response, or None on success."""
     code = headers.get("grpc-status", "")
     if not code.isdecimal():
-        return NoAnswer(f"HTTP status {headers.get(':status')} without a response from etcd")
+        return NoResponse(f"HTTP status {headers.get(':status')} without a response from etcd")
     return Refused(int(code), unquote(headers.get("grpc-message", ""))) if int(code) else None
 
 

@@ -2,7 +2,7 @@
 
     EtcdError
     ├── NotSent     no byte of the request was sent; proves that nothing was executed
-    ├── NoAnswer    the request may have been sent, but no usable response arrived; proves nothing
+    ├── NoResponse    the request may have been sent, but no usable response arrived; proves nothing
     └── Refused     etcd returned an error; a few of these prove that nothing was executed
 
 NOT_EXECUTED is derived from the transaction code of etcd 3.4 to 3.6. Once etcd has handed a proposal to Raft, no error
@@ -46,7 +46,7 @@ class NotSent(EtcdError):
     proves_not_executed = True
 
 
-class NoAnswer(EtcdError):
+class NoResponse(EtcdError):
     """Raised on a timeout, a broken connection, or a response that is not from etcd."""
 
 

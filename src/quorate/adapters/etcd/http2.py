@@ -87,7 +87,7 @@ class Connection(asyncio.Protocol):
         return self._ended and not (self._unsent or self._problem or self._is_last_request)
 
     @property
-    def awaits_answer(self) -> bool:
+    def awaits_response(self) -> bool:
         """Return True if the request was sent completely and its response is still pending."""
         return not (self._ended or self._has_more or self._unsent or self._problem or self._is_last_request)
 

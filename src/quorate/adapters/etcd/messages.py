@@ -19,7 +19,7 @@ class Header(Message, frozen=True):
     revision: Annotated[int, 3] = 0
 
 
-class Answered(Message, frozen=True):
+class HeaderResponse(Message, frozen=True):
     """A response of which only the header is used."""
 
     header: Annotated[Header, 1] = Header()

@@ -42,7 +42,7 @@ class PeerUnreachable(Exception):
     """Raised if no peer of this cluster responds at an address."""
 
 
-class PeerAnswer(LocalValue):
+class PeerResponse(LocalValue):
     """The response of a running member, or of a witness host without one.
 
     `witness_message` is the witness host's status text. `certificate` is the peer's certificate in DER.
@@ -75,10 +75,10 @@ class Peers:
         await self._client.aclose()
         await asyncio.sleep(0)  # the event loop needs one more iteration to close the transports
 
-    async def ask(self, address: str) -> PeerAnswer:
+    async def probe(self, address: str) -> PeerResponse:
         """Check whether an etcd member runs at `host:port`. Raises PeerUnreachable."""
         content, certificate = await self._get(f"https://{address}/version")
-        return replace(read_answer(content), certificate=certificate)
+        return replace(parse_peer_response(content), certificate=certificate)
 
     async def members(self, url: str) -> tuple[Member, ...]:
         """Return the members that the peer at `url` lists. Raises PeerUnreachable."""
@@ -87,27 +87,27 @@ class Peers:
 
     async def _get(self, url: str) -> tuple[bytes, bytes]:
         """Return the response body and the peer's certificate."""
-        from quorate.runtime.http_requests import HttpRequest, NoAnswer
+        from quorate.runtime.http_requests import HttpRequest, NoResponse
 
         request = HttpRequest(
             "GET", url, timeout_s=3 * TIMEOUT_S, connect_s=TIMEOUT_S, silence_s=TIMEOUT_S, max_bytes=MAX_BYTES
         )
         try:
-            answer = await self._client.send(request)
-        except NoAnswer as problem:
+            response = await self._client.send(request)
+        except NoResponse as problem:
             raise PeerUnreachable(f"{url}: {problem}") from problem
-        if answer.status != 200:
-            raise PeerUnreachable(f"{url}: status {answer.status}")
-        return answer.content, answer.certificate
+        if response.status != 200:
+            raise PeerUnreachable(f"{url}: status {response.status}")
+        return response.content, response.certificate
 
 
-def read_answer(body: bytes) -> PeerAnswer:
+def parse_peer_response(body: bytes) -> PeerResponse:
     """Parse a `/version` response: a `WitnessStatus` is from a witness host, anything else from a member."""
     try:
         status = decode(body, WitnessStatus)
     except Damaged:
-        return PeerAnswer(runs=True, etcd=read_versions(body)[0])
-    return PeerAnswer(runs=False, witness_message=status.witness, members=status.members)
+        return PeerResponse(runs=True, etcd=read_versions(body)[0])
+    return PeerResponse(runs=False, witness_message=status.witness, members=status.members)
 
 
 def read_versions(body: bytes) -> tuple[str, str]:

@@ -92,13 +92,15 @@ class EtcdStore:
         try:
             # Large responses are slow, so a longer timeout also gives each attempt more time.
             attempt_s = ATTEMPT_FRACTION * timeout_s
-            answer = await self._etcd_client.txn(request, timeout_s=timeout_s, repeatable=True, attempt_s=attempt_s)
+            txn_response = await self._etcd_client.txn(
+                request, timeout_s=timeout_s, repeatable=True, attempt_s=attempt_s
+            )
         except EtcdError as error:
             raise _store_error(error, default_error=StoreUnavailable) from error
-        position = self._position_of(answer)
-        if sum(len(part.response_range.kvs) for part in answer.responses if part.response_range) > MANY_ITEMS:
-            return Snapshot(position, await in_thread(_items, answer))
-        return Snapshot(position, _items(answer))
+        position = self._position_of(txn_response)
+        if sum(len(part.response_range.kvs) for part in txn_response.responses if part.response_range) > MANY_ITEMS:
+            return Snapshot(position, await in_thread(_items, txn_response))
+        return Snapshot(position, _items(txn_response))
 
     async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> Committed:
         """See `Store.commit`.
@@ -112,11 +114,11 @@ class EtcdStore:
             failure=tuple(_read_key(key) for key in sorted({guard.key for guard in guards})),
         )
         try:
-            answer = await self._etcd_client.txn(request, timeout_s=timeout_s, repeatable=False)
+            txn_response = await self._etcd_client.txn(request, timeout_s=timeout_s, repeatable=False)
         except EtcdError as error:
             raise _store_error(error, default_error=OutcomeUnknown) from error
-        position = self._position_of(answer)
-        return Committed(position, answer.succeeded, () if answer.succeeded else _items(answer))
+        position = self._position_of(txn_response)
+        return Committed(position, txn_response.succeeded, () if txn_response.succeeded else _items(txn_response))
 
     async def watch(self, prefix: str, *, after_revision: int) -> AsyncGenerator[WatchBatch]:
         """See `Store.watch`.
@@ -166,8 +168,8 @@ class EtcdStore:
                     yield batch
                 watch_state.check_lag(self._known_revision, now())
 
-    def _position_of(self, answer: TxnResponse) -> Position:
-        position = Position(self.generation, answer.header.revision)
+    def _position_of(self, txn_response: TxnResponse) -> Position:
+        position = Position(self.generation, txn_response.header.revision)
         self.note_position(position)
         return position
 
@@ -201,10 +203,10 @@ MANY_ITEMS = 5000
 """Number of keys above which a response is converted in a thread."""
 
 
-def _items(answer: TxnResponse) -> tuple[KeyValue, ...]:
+def _items(txn_response: TxnResponse) -> tuple[KeyValue, ...]:
     """Return the keys of a response, sorted and deduplicated, because ranges may overlap."""
     found: dict[str, KeyValue] = {}
-    for response in answer.responses:
+    for response in txn_response.responses:
         if response.response_range is not None:
             for stored in response.response_range.kvs:
                 key = decode_key(stored.key)

@@ -68,8 +68,8 @@ def claimed(frame: bytes) -> tuple[str, bytes] | None:
     packet = parse(frame)
     if packet is None:
         return None
-    asks_for_itself = packet.sender_address == "0.0.0.0"  # noqa: S104 - no address, not all
-    return packet.target_address if asks_for_itself else packet.sender_address, packet.sender_hardware
+    is_probe = packet.sender_address == "0.0.0.0"  # noqa: S104 - no address, not all
+    return packet.target_address if is_probe else packet.sender_address, packet.sender_hardware
 
 
 def _build(packet: ArpPacket) -> bytes:

@@ -136,7 +136,7 @@ class RouteSocket:
     def addresses(self) -> list[InterfaceAddress]:
         """Return all addresses of this node, IPv4 and IPv6."""
         found = []
-        for message in self.ask(_GET_ADDRESS, netlink.DUMP, _ADDRESS.pack(socket.AF_UNSPEC, 0, 0, 0, 0)):
+        for message in self.request(_GET_ADDRESS, netlink.DUMP, _ADDRESS.pack(socket.AF_UNSPEC, 0, 0, 0, 0)):
             _, prefix_length, flags, _, index = _ADDRESS.unpack_from(message.body)
             address = _address_in(message)
             if address:
@@ -145,14 +145,14 @@ class RouteSocket:
 
     def links(self) -> list[Link]:
         """Return all network interfaces of this node."""
-        messages = self.ask(_GET_LINK, netlink.DUMP, _LINK.pack(socket.AF_UNSPEC, 0, 0, 0, 0))
+        messages = self.request(_GET_LINK, netlink.DUMP, _LINK.pack(socket.AF_UNSPEC, 0, 0, 0, 0))
         return [_link(message) for message in messages]
 
     def change(self, kind: int, flags: int, body: bytes) -> None:
         """Send a request, and wait for its acknowledgement."""
-        list(self.ask(kind, flags | netlink.ACKNOWLEDGE, body))
+        list(self.request(kind, flags | netlink.ACKNOWLEDGE, body))
 
-    def ask(self, kind: int, flags: int, body: bytes) -> Iterator[netlink.Message]:
+    def request(self, kind: int, flags: int, body: bytes) -> Iterator[netlink.Message]:
         """Send a request, and yield the responses. A caller that does not read them all must close the socket."""
         self._socket.send(netlink.build(kind, flags | netlink.REQUEST, 1, body))
         while True:

@@ -34,6 +34,6 @@ async def ping(address: str) -> None:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(REPEAT_S):
                     while True:
-                        answer = (await asyncio.get_running_loop().sock_recv(own, 256))[-len(packet) :]
-                        if answer[0] == reply and answer.endswith(body[2:]):
+                        received = (await asyncio.get_running_loop().sock_recv(own, 256))[-len(packet) :]
+                        if received[0] == reply and received.endswith(body[2:]):
                             return

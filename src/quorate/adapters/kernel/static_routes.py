@@ -47,7 +47,7 @@ class StaticRoute:
 def static_routes() -> list[StaticRoute] | None:
     """Return the static routes of all tables, or None if there are more than MAX_ROUTES routes. Raises OSError."""
     with contextlib.closing(RouteSocket()) as kernel:
-        listed = list(itertools.islice(kernel.ask(_GET_ROUTE, netlink.DUMP, bytes(_HEADER.size)), MAX_ROUTES + 1))
+        listed = list(itertools.islice(kernel.request(_GET_ROUTE, netlink.DUMP, bytes(_HEADER.size)), MAX_ROUTES + 1))
     if len(listed) > MAX_ROUTES:
         return None
     return [route for message in listed if (route := parse_route(message.body))]

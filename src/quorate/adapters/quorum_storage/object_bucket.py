@@ -103,13 +103,13 @@ class Bucket:
         try:
             async with asyncio.timeout(self._timeout_s):
                 with belonging_to(self._pool):
-                    return await in_thread(self._ask, request)
+                    return await in_thread(self._execute, request)
         except TimeoutError as problem:
             raise BucketLost(f"{self._bucket_text} has not responded for {self._timeout_s:g} s") from problem
 
     # The methods below run in a thread.
 
-    def _ask(self, request: Callable[[Opened], T]) -> T:
+    def _execute(self, request: Callable[[Opened], T]) -> T:
         try:
             if self._opened is None:
                 self._opened = open_store(self._address, self._credentials(), self._timeout_s)

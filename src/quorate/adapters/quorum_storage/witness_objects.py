@@ -116,8 +116,8 @@ class Objects:
         contents = [b"writer %d" % number for number in range(SIMULTANEOUS_WRITERS)]
         puts = (self._bucket.put(trial, content, replaces=replaced) for content in contents)
         # Wait for all writers, even if one fails, so that no writer writes after the test object was removed.
-        answers = await asyncio.gather(*puts, return_exceptions=True)
-        etags = [_answered(answer) for answer in answers]
+        results = await asyncio.gather(*puts, return_exceptions=True)
+        etags = [_unwrap(result) for result in results]
         winners = [content for content, etag in zip(contents, etags, strict=True) if etag is not None]
         found = await self._bucket.get(trial)
         if len(winners) != 1:
@@ -127,7 +127,7 @@ class Objects:
         return ""
 
 
-def _answered(answer: str | BaseException | None) -> str | None:
-    if isinstance(answer, BaseException):
-        raise answer
-    return answer
+def _unwrap(result: str | BaseException | None) -> str | None:
+    if isinstance(result, BaseException):
+        raise result
+    return result

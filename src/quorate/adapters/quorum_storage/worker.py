@@ -19,18 +19,20 @@ T = TypeVar("T")
 class Worker:
     """Runs operations in one storage's thread. `name` identifies the storage in error messages."""
 
-    def __init__(self, name: str, timeout_s: float, answers: tuple[type[Exception], ...] = (ClaimRefused,)) -> None:
-        """`timeout_s` is the timeout per operation. Any exception not in `answers` means that the storage failed."""
+    def __init__(
+        self, name: str, timeout_s: float, expected_errors: tuple[type[Exception], ...] = (ClaimRefused,)
+    ) -> None:
+        """`timeout_s` is the timeout per operation. Any exception not in `expected_errors` means that the storage failed."""
         self._name = name
         self._timeout_s = timeout_s
         self._pool = ThreadPoolExecutor(1, thread_name_prefix="quorum-storage")
-        self._answers: tuple[type[Exception], ...] = (StorageLost, *answers)
+        self._expected_errors: tuple[type[Exception], ...] = (StorageLost, *expected_errors)
         self._hangs: Callable[[], bool] = lambda: False
 
     async def run(self, work: Callable[[], T], limit_s: float | None = None) -> T:
         """Run an operation in the thread and return its result. `limit_s` overrides the default timeout.
 
-        Raises the errors in `answers`, and StorageLost on any other failure or a timeout. Others may be able to write
+        Raises the errors in `expected_errors`, and StorageLost on any other failure or a timeout. Others may be able to write
         to the storage, and nothing that they write may crash the daemon.
         """
         if self._hangs():
@@ -62,7 +64,7 @@ class Worker:
             raise StorageLost(f"{self._name} has not responded for {timeout_s:g} s")
         try:
             return task.result()
-        except self._answers:
+        except self._expected_errors:
             raise
         except Exception as problem:  # whatever the storage contains
             raise StorageLost(f"{self._name}: {problem}") from problem

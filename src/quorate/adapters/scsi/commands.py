@@ -12,7 +12,7 @@ from typing import Final, Protocol
 
 from quorate.model.base import LocalValue
 
-ANSWER_BYTES: Final = 8192
+RESPONSE_BYTES: Final = 8192
 """Allocation length for responses: enough for 1000 registrations. A cluster has at most 64 nodes with a few paths
 each."""
 
@@ -65,7 +65,7 @@ class Unsupported(ScsiProblem):
     """Raised if the device does not support a command."""
 
 
-class Answer(LocalValue):
+class ScsiResponse(LocalValue):
     """The device's response to one command."""
 
     status: int
@@ -78,23 +78,23 @@ class Answer(LocalValue):
 class Transport(Protocol):
     """Sends SCSI commands synchronously. Raises OSError if the device is unreachable."""
 
-    def send(self, command: bytes, data: bytes) -> Answer:
+    def send(self, command: bytes, data: bytes) -> ScsiResponse:
         """Send a command with data-out, and return the response."""
         ...
 
-    def receive(self, command: bytes, count_bytes: int) -> Answer:
+    def receive(self, command: bytes, count_bytes: int) -> ScsiResponse:
         """Send a command, and return the response with at most `count_bytes` of data-in."""
         ...
 
 
 def read_command() -> bytes:
     """Return the command that reads the reservation (PERSISTENT RESERVE IN, READ RESERVATION)."""
-    return struct.pack(">BB5xHB", _IN, _RESERVATION, ANSWER_BYTES, 0)
+    return struct.pack(">BB5xHB", _IN, _RESERVATION, RESPONSE_BYTES, 0)
 
 
 def read_keys_command() -> bytes:
     """Return the command that reads the registered keys (PERSISTENT RESERVE IN, READ KEYS)."""
-    return struct.pack(">BB5xHB", _IN, _KEYS, ANSWER_BYTES, 0)
+    return struct.pack(">BB5xHB", _IN, _KEYS, RESPONSE_BYTES, 0)
 
 
 def out_command(action: Action, key: int, new_key: int, writers: Writers) -> tuple[bytes, bytes]:
@@ -151,27 +151,27 @@ def decode_sense(sense: bytes) -> tuple[int, int]:
     return 0, 0
 
 
-def was_executed(answer: Answer, what: str) -> bool:
+def was_executed(response: ScsiResponse, what: str) -> bool:
     """Return True if the command succeeded, and False if it must be retried. Otherwise raise ScsiProblem."""
-    match answer.status:
+    match response.status:
         case Status.GOOD:
             return True
         case Status.RESERVATION_CONFLICT:
             raise Conflict(f"{what}: reservation conflict")
         case Status.BUSY | Status.TASK_SET_FULL:
             return False
-        case Status.CHECK_CONDITION if answer.sense_key == _UNIT_ATTENTION:
+        case Status.CHECK_CONDITION if response.sense_key == _UNIT_ATTENTION:
             return False
-        case Status.CHECK_CONDITION if answer.sense_key == _NO_SENSE:
+        case Status.CHECK_CONDITION if response.sense_key == _NO_SENSE:
             return False
-        case Status.CHECK_CONDITION if answer.sense_key == _ILLEGAL_REQUEST:
-            raise Unsupported(f"{what}: illegal request (code {answer.sense_code:04x})")
-        case Status.CHECK_CONDITION if (answer.sense_key, answer.sense_code) == _COMMUNICATION_FAILURE:
+        case Status.CHECK_CONDITION if response.sense_key == _ILLEGAL_REQUEST:
+            raise Unsupported(f"{what}: illegal request (code {response.sense_code:04x})")
+        case Status.CHECK_CONDITION if (response.sense_key, response.sense_code) == _COMMUNICATION_FAILURE:
             raise ScsiProblem(
                 f"{what}: the storage reports a communication failure (if it is Debian with targetcli, create the "
                 "directory /etc/rtslib-fb-target/pr there)"
             )
         case _:
             raise ScsiProblem(
-                f"{what}: status {answer.status:02x}, sense {answer.sense_key:x}, code {answer.sense_code:04x}"
+                f"{what}: status {response.status:02x}, sense {response.sense_key:x}, code {response.sense_code:04x}"
             )

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Protocol
 
 from quorate.adapters import file_systems
-from quorate.adapters.scsi.commands import Answer, Transport
+from quorate.adapters.scsi.commands import ScsiResponse, Transport
 from quorate.adapters.scsi.multipathd import Multipathd
 from quorate.adapters.scsi.sg_device import SgDevice
 
@@ -135,11 +135,11 @@ class _OneOfPaths:
         self._timeout_s = timeout_s
         self._multipathd = Multipathd(timeout_s)
 
-    def send(self, command: bytes, data: bytes) -> Answer:
+    def send(self, command: bytes, data: bytes) -> ScsiResponse:
         with contextlib.closing(self._open()) as device:
             return device.send(command, data)
 
-    def receive(self, command: bytes, count_bytes: int) -> Answer:
+    def receive(self, command: bytes, count_bytes: int) -> ScsiResponse:
         with contextlib.closing(self._open()) as device:
             return device.receive(command, count_bytes)
 

@@ -34,15 +34,15 @@ class Multipathd:
         """Stop the kernel from sending further I/O over this path."""
         self._notes.mkdir(mode=0o700, parents=True, exist_ok=True)
         (self._notes / path).touch()
-        self._ask(f"fail path {path}")
+        self._send_command(f"fail path {path}")
 
     def enable(self, path: str) -> None:
         """Let multipathd use and check this path again. Do nothing unless `disable` was called for it."""
         if (self._notes / path).exists():
-            self._ask(f"reinstate path {path}")
+            self._send_command(f"reinstate path {path}")
             (self._notes / path).unlink(missing_ok=True)
 
-    def _ask(self, command: str) -> None:
+    def _send_command(self, command: str) -> None:
         """Send a command. Messages in both directions are a length and a NUL-terminated string."""
         with socket.socket(socket.AF_UNIX) as link:
             link.settimeout(self._timeout_s)
@@ -54,6 +54,6 @@ class Multipathd:
             link.sendall(_LENGTH.pack(len(command) + 1) + command.encode() + b"\0")
             with link.makefile("rb") as stream:
                 length = int.from_bytes(stream.read(_LENGTH.size), sys.byteorder)
-                answer = stream.read(min(length, _MAX_BYTES)).rstrip(b"\0\n")
-        if answer != b"ok":
-            raise OSError(errno.EIO, f"multipathd has refused to {command}: {answer.decode(errors='replace')!r}")
+                reply = stream.read(min(length, _MAX_BYTES)).rstrip(b"\0\n")
+        if reply != b"ok":
+            raise OSError(errno.EIO, f"multipathd has refused to {command}: {reply.decode(errors='replace')!r}")

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.adapters.scsi import commands
-from quorate.adapters.scsi.commands import Action, Answer, Reservation, ScsiProblem, Transport, Writers
+from quorate.adapters.scsi.commands import Action, Reservation, ScsiProblem, ScsiResponse, Transport, Writers
 from quorate.model.shown_text import readable
 
 TRIES: Final = 8
@@ -23,14 +23,14 @@ class Reservations:
     def reservation(self) -> Reservation:
         """Return the device's current reservation."""
         command = commands.read_command()
-        answer = self._try(lambda: self._transport.receive(command, commands.ANSWER_BYTES), "read reservation")
-        return commands.decode_reservation(answer.data)
+        response = self._try(lambda: self._transport.receive(command, commands.RESPONSE_BYTES), "read reservation")
+        return commands.decode_reservation(response.data)
 
     def keys(self) -> tuple[int, ...]:
         """Return the registered keys, one for each path to the device."""
         command = commands.read_keys_command()
         return commands.decode_keys(
-            self._try(lambda: self._transport.receive(command, commands.ANSWER_BYTES), "read keys").data
+            self._try(lambda: self._transport.receive(command, commands.RESPONSE_BYTES), "read keys").data
         )
 
     def register(self, key: int) -> None:
@@ -67,9 +67,9 @@ class Reservations:
         command, parameters = commands.out_command(action, key, new_key, self._writers)
         self._try(lambda: self._transport.send(command, parameters), readable(action.name.lower()))
 
-    def _try(self, attempt: Callable[[], Answer], what: str) -> Answer:
+    def _try(self, attempt: Callable[[], ScsiResponse], what: str) -> ScsiResponse:
         for _ in range(TRIES):
-            answer = attempt()
-            if commands.was_executed(answer, what):
-                return answer
+            response = attempt()
+            if commands.was_executed(response, what):
+                return response
         raise ScsiProblem(f"{what}: not completed after {TRIES} attempts")

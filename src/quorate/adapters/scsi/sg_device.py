@@ -9,7 +9,7 @@ import os
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.scsi.commands import Answer, Status, decode_sense
+from quorate.adapters.scsi.commands import ScsiResponse, Status, decode_sense
 
 SG_IO: Final = 0x2285
 _TO_DEVICE, _FROM_DEVICE, _NO_DATA = -2, -3, -1
@@ -66,15 +66,15 @@ class SgDevice:
         """Close the device."""
         os.close(self._descriptor)
 
-    def send(self, command: bytes, data: bytes) -> Answer:
+    def send(self, command: bytes, data: bytes) -> ScsiResponse:
         """Send a command with data-out, and return the response."""
         return self._call(command, ctypes.create_string_buffer(data, len(data)), _TO_DEVICE)
 
-    def receive(self, command: bytes, count_bytes: int) -> Answer:
+    def receive(self, command: bytes, count_bytes: int) -> ScsiResponse:
         """Send a command, and return the response with at most `count_bytes` of data-in."""
         return self._call(command, ctypes.create_string_buffer(count_bytes), _FROM_DEVICE)
 
-    def _call(self, command: bytes, data: ctypes.Array[ctypes.c_char], direction: int) -> Answer:
+    def _call(self, command: bytes, data: ctypes.Array[ctypes.c_char], direction: int) -> ScsiResponse:
         block = ctypes.create_string_buffer(command, len(command))
         sense = ctypes.create_string_buffer(_SENSE_BYTES)
         header = _Header(
@@ -95,4 +95,4 @@ class SgDevice:
             raise OSError(errno.EIO, what)
         received = data.raw[: max(0, len(data) - header.resid)] if direction == _FROM_DEVICE else b""
         key, code = decode_sense(sense.raw[: header.sb_len_wr]) if header.status == Status.CHECK_CONDITION else (0, 0)
-        return Answer(header.status, received, key, code)
+        return ScsiResponse(header.status, received, key, code)

@@ -10,7 +10,7 @@ from quorate.control.execution.executor import execute
 from quorate.control.history import past_changes as history_reading
 from quorate.control.history import revert as reverting
 from quorate.model.backup.archive import BackupArchive, BackupRequest
-from quorate.model.backup.restore import RestoreAnswer, RestoreRequest
+from quorate.model.backup.restore import RestoreRequest, RestoreResult
 from quorate.model.history import Difference, RevertRequest
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.history import PastChanges
@@ -27,7 +27,7 @@ async def take_backup(call: Call[BackupRequest]) -> BackupArchive:
     return await backup.take_backup(call.context, call.author, reason, call.body.pass_phrase, keys)
 
 
-async def restore(call: Call[RestoreRequest]) -> RestoreAnswer:
+async def restore(call: Call[RestoreRequest]) -> RestoreResult:
     """Restore the configuration from a backup. With `preview`, only show what would change."""
     keys = read_keyring_text(call.body.key) if call.body.key else None
     return await restoring.restore(call.context, call.body, call.author, call.query.get("reason", ""), keys)
@@ -55,7 +55,7 @@ async def show_difference(call: Call[NoInput]) -> Difference:
 async def revert_change(call: Call[RevertRequest]) -> ChangeResponse:
     """Revert one change. The path contains the id or revision of the change."""
     if call.made is not None:
-        done = call.made.answer
+        done = call.made.result
     else:
         done = await reverting.revert_change(call.context, call.name, call.change_context(), force=call.body.force)
     return ChangeResponse(id=done.id, name=done.name, changed=done.changed, outcome="done", warnings=done.warnings)

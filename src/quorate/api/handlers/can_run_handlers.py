@@ -17,7 +17,7 @@ from quorate.core.reasons import node_name
 from quorate.model.base import Damaged, decode, encode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors
-from quorate.model.resources.node_check import LONG_PREFLIGHT_TIMEOUT_S, NOT_RUNNING, NodeAnswer, NodeQuestion
+from quorate.model.resources.node_check import LONG_PREFLIGHT_TIMEOUT_S, NOT_RUNNING, PreflightRequest, PreflightResult
 from quorate.model.resources.node_values import values_on
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replicated_disks import device_of
@@ -25,9 +25,9 @@ from quorate.model.resources.units import unit_of
 from quorate.model.resources.workload import ResourceSpec
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
-from quorate.schema.can_run import CanRunAnswer, CanRunRequest
+from quorate.schema.can_run import CanRunRequest, CanRunResponse
 
-FIRST_ANSWER_LIMIT_S: Final = 2.0
+FIRST_RESPONSE_TIMEOUT_S: Final = 2.0
 """Timeout for the first response, in seconds. A busy machine needs a second to start the check process."""
 OTHERS_TIMEOUT_S: Final = 1.0
 """How long to wait for the other nodes after the first response, in seconds."""
@@ -35,15 +35,15 @@ ATTEMPTS: Final = 3
 """How many times a change queries a node that times out."""
 
 
-async def can_run(call: Call[CanRunRequest]) -> CanRunAnswer:
+async def can_run(call: Call[CanRunRequest]) -> CanRunResponse:
     """Check whether the possible owners could run a resource that does not exist yet.
 
     Nothing is changed. Only nodes that are up are queried.
     """
     context, request = call.context, call.body
     await in_thread(context.types.why_unusable, request.type)  # reloads the type
-    question, asked = checks.question_about(context, request)
-    return checks.show_checks(context, request, question, await _ask_nodes(call, question, asked))
+    preflight, nodes = checks.build_preflight(context, request)
+    return checks.show_checks(context, request, preflight, await _query_nodes(call, preflight, nodes))
 
 
 async def check_properties(
@@ -53,11 +53,11 @@ async def check_properties(
     view, manifest = call.context.view, await in_thread(call.context.types.find, type_name)
     if manifest is None or not manifest.tries_values or (values := tried_values(manifest, given, current)) is None:
         return []
-    question = NodeQuestion(type=manifest.name, properties=values, is_patient=True)
+    preflight = PreflightRequest(type=manifest.name, properties=values, is_patient=True)
     owners = possible_nodes(view, current) if current is not None else sorted(view.nodes)
-    asked = [view.nodes[node].record for node in owners if node in view.authority.up()]
-    answers = dict.fromkeys(owners) | await _ask_nodes(call, question, asked)
-    return value_problems(view, manifest, answers, is_new=current is None)
+    nodes = [view.nodes[node].record for node in owners if node in view.authority.up()]
+    responses = dict.fromkeys(owners) | await _query_nodes(call, preflight, nodes)
+    return value_problems(view, manifest, responses, is_new=current is None)
 
 
 async def check_disks(call: Call[Any], new: CanRunRequest) -> list[Problem]:
@@ -66,38 +66,38 @@ async def check_disks(call: Call[Any], new: CanRunRequest) -> list[Problem]:
     if manifest is None or not manifest.is_pair or len(new.possible_owners) != 2:
         return []
     try:
-        question, asked = checks.question_about(call.context, new)
+        preflight, nodes = checks.build_preflight(call.context, new)
     except Refused:  # the change itself reports the invalid request
         return []
-    answers = await _ask_nodes(call, replace(question, is_patient=True), asked)
-    failed = [one for one in checks.show_checks(call.context, new, question, answers).checks if not one.passed]
-    if device_of(question.properties.get("minor")) in disks_by_device(call.context.view):
+    responses = await _query_nodes(call, replace(preflight, is_patient=True), nodes)
+    failed = [one for one in checks.show_checks(call.context, new, preflight, responses).checks if not one.passed]
+    if device_of(preflight.properties.get("minor")) in disks_by_device(call.context.view):
         failed = [one for one in failed if one.property != "minor"]  # the change names the resource and a free number
     places = ("type" if one.property == "type" else f"properties.{one.property}" for one in failed)
     return [error("disk_refused", where=where, finding=one.what) for where, one in zip(places, failed, strict=True)]
 
 
-async def _ask_nodes(
-    call: Call[Any], question: NodeQuestion, asked: Sequence[NodeSpec]
-) -> dict[int, NodeAnswer | None]:
+async def _query_nodes(
+    call: Call[Any], preflight: PreflightRequest, nodes: Sequence[NodeSpec]
+) -> dict[int, PreflightResult | None]:
     context = call.context
 
-    async def ask(node: NodeSpec) -> NodeAnswer | None:
-        own = replace(question, properties=values_on(question.properties, node.name))
+    async def query(node: NodeSpec) -> PreflightResult | None:
+        own = replace(preflight, properties=values_on(preflight.properties, node.name))
         if node.node == context.node:
             return await context.check_node(replace(own, node=node.name))
-        answer = await call.ask(node, f"/v1/nodes/{node.node}/can-run", encode(own), LONG_PREFLIGHT_TIMEOUT_S)
+        response = await call.query_node(node, f"/v1/nodes/{node.node}/can-run", encode(own), LONG_PREFLIGHT_TIMEOUT_S)
         try:
-            return decode(answer, NodeAnswer, node.name) if answer is not None else None
+            return decode(response, PreflightResult, node.name) if response is not None else None
         except Damaged:
             return None
 
     limits_s = (
         (LONG_PREFLIGHT_TIMEOUT_S, LONG_PREFLIGHT_TIMEOUT_S)
-        if question.is_patient
-        else (FIRST_ANSWER_LIMIT_S, OTHERS_TIMEOUT_S)
+        if preflight.is_patient
+        else (FIRST_RESPONSE_TIMEOUT_S, OTHERS_TIMEOUT_S)
     )
-    return await _answers_in_time({node.node: ask(node) for node in asked}, *limits_s)
+    return await _gather_responses({node.node: query(node) for node in nodes}, *limits_s)
 
 
 async def check_unit(call: Call[Any], new: CanRunRequest, violations: Sequence[Problem] = ()) -> Sequence[Problem]:
@@ -110,10 +110,10 @@ async def check_unit(call: Call[Any], new: CanRunRequest, violations: Sequence[P
     if not unit or has_errors(violations) or not (violations or new.possible_owners):
         return violations
     try:
-        answer = await can_run(replace(call, body=new))
+        response = await can_run(replace(call, body=new))
     except Refused:  # the change itself reports the invalid request
         return violations
-    nowhere = {one.code: one.what for one in answer.checks if not one.passed_on and not answer.silent}
+    nowhere = {one.code: one.what for one in response.checks if not one.passed_on and not response.silent}
     if "unit_exists" in nowhere:
         return [error("unit_on_no_node", where="type", override="--ignore-agent", unit=unit)]
     if "unit_usable" in nowhere:
@@ -129,25 +129,25 @@ async def find_already_running(call: Call[Any], new: CanRunRequest) -> RunningOn
     found_on, silent = set[str](), None
     for _ in range(ATTEMPTS):
         try:
-            answer = await can_run(replace(call, body=replace(new, possible_owners=())))
+            response = await can_run(replace(call, body=replace(new, possible_owners=())))
         except Refused:  # the change itself reports the invalid request
             return RunningOn()
-        found_on.update(node for one in answer.checks if one.code == NOT_RUNNING for node in one.failed_on)
-        silent = tuple(node for node in answer.silent if silent is None or node in silent)
+        found_on.update(node for one in response.checks if one.code == NOT_RUNNING for node in one.failed_on)
+        silent = tuple(node for node in response.silent if silent is None or node in silent)
         if not silent:
             break
     return RunningOn(tuple(sorted(found_on)), silent or ())
 
 
-async def _answers_in_time(
-    questions: Mapping[int, Coroutine[object, object, NodeAnswer | None]],
+async def _gather_responses(
+    queries: Mapping[int, Coroutine[object, object, PreflightResult | None]],
     first_timeout_s: float,
     others_timeout_s: float,
-) -> dict[int, NodeAnswer | None]:
+) -> dict[int, PreflightResult | None]:
     """Return each node's response, or None for a node that times out."""
     loop = asyncio.get_running_loop()
     tasks = {
-        node: start_task(question, f"question to node {node}", raises=Exception) for node, question in questions.items()
+        node: start_task(preflight, f"question to node {node}", raises=Exception) for node, preflight in queries.items()
     }
     waiting, deadline_s = set(tasks.values()), loop.time() + first_timeout_s
     try:
@@ -161,11 +161,11 @@ async def _answers_in_time(
             task.cancel()
 
 
-async def node_can_run(call: Call[NodeQuestion]) -> NodeAnswer:
+async def node_can_run(call: Call[PreflightRequest]) -> PreflightResult:
     """Check whether one node could run a resource that does not exist yet. Nothing is changed."""
     context = call.context
     name = node_name(context.view, context.node)
-    answer = await context.check_node(replace(call.body, node=name))
-    if answer is None:
+    response = await context.check_node(replace(call.body, node=name))
+    if response is None:
         raise TemporarilyRefused(Refused([error("node_check_late", where="type", node=name, type=call.body.type)]))
-    return answer
+    return response

@@ -28,11 +28,11 @@ from quorate.schema import objects as views
 from quorate.schema.availability import AvailabilityList
 from quorate.schema.changes import ChangeResponse, PropertyChange
 from quorate.schema.cluster import DestroyRequest, GivenCertificate
-from quorate.schema.dependencies import DependencyAnswer
+from quorate.schema.dependencies import DependencyResponse
 from quorate.schema.fencing import NewFenceDevice
 from quorate.schema.incidents import IncidentList
 from quorate.schema.properties import PropertyList
-from quorate.schema.quorum import LossAnswer, QuorumRequest
+from quorate.schema.quorum import LossResponse, QuorumRequest
 
 
 async def who_am_i(call: Call[NoInput]) -> views.WhoAmI:
@@ -59,12 +59,12 @@ async def who_am_i(call: Call[NoInput]) -> views.WhoAmI:
 async def change_cluster(call: Call[PropertyChange]) -> ChangeResponse:
     """Set cluster properties. A waiting caller gets the response when the cluster's virtual IP is online."""
     has_address = any(find_common((ADDRESS,), name) is not None for name in call.body.properties)
-    answer = await call.run_change(
+    response = await call.run_change(
         lambda view, change_context: cluster.change_cluster(view, call.body, change_context),
         (lambda view, done: wait.core_group_online(done.operation)) if has_address else always_met,  # noqa: ARG005
     )
     given = ((find_common(CLUSTER_PROPERTIES, name), value) for name, value in call.body.properties.items())
-    return await with_path_warning(answer, CLUSTER_PROPERTIES, {one.name: value for one, value in given if one})
+    return await with_path_warning(response, CLUSTER_PROPERTIES, {one.name: value for one, value in given if one})
 
 
 async def use_given_certificate(call: Call[GivenCertificate]) -> ChangeResponse:
@@ -99,7 +99,7 @@ def _with_who_is_up(context: Context, changed: ChangeResponse) -> ChangeResponse
     return replace(changed, problems=cluster_stop.still_up(context.view)) if changed.outcome == "pending" else changed
 
 
-async def would_hold(call: Call[NoInput]) -> LossAnswer:
+async def would_hold(call: Call[NoInput]) -> LossResponse:
     """Check whether quorum would survive losing the nodes in `without` (comma-separated). Nothing is changed."""
     names = tuple(call.query.get("without", "").split(","))
     return quorum.would_hold(call.context, names)
@@ -137,7 +137,7 @@ async def list_properties(call: Call[NoInput]) -> PropertyList:
     return properties.list_properties(context, kind, name, numerous)
 
 
-async def can_depend(call: Call[NoInput]) -> DependencyAnswer:
+async def can_depend(call: Call[NoInput]) -> DependencyResponse:
     """Check whether a resource can depend on the resource in `on`. Nothing is changed."""
     context, other = call.context, call.query.get("on", "")
     return dependency_changes.can_depend(context.view, call.name, other, call.change_context())

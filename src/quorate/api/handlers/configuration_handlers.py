@@ -78,7 +78,7 @@ async def compare_file(call: Call[ConfigurationRequest]) -> ConfigurationDiffere
 async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
     """Apply a configuration file atomically, with one entry in the history."""
     if call.made is not None:
-        return await call.run_change(_use_once(Change((), (), call.made.answer)))
+        return await call.run_change(_use_once(Change((), (), call.made.result)))
     context = call.context
     wanted, content = await context.workers["plans"].run(read_configuration, call.body.text)
     violations = dict[str, Sequence[Problem]]()
@@ -168,8 +168,8 @@ def _make_plan(
         raise Refused(_with_lines(content, (*content.problems, *refused.problems))) from refused
     if content.problems:
         raise Refused(_with_lines(content, content.problems))
-    warnings = _with_lines(content, change.answer.warnings)
-    return in_order(view, replace(change, answer=replace(change.answer, warnings=warnings)))
+    warnings = _with_lines(content, change.result.warnings)
+    return in_order(view, replace(change, result=replace(change.result, warnings=warnings)))
 
 
 def _use_once(planned: Change[ChangeResult]) -> Command:

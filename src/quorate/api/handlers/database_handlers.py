@@ -31,11 +31,11 @@ async def database_job(call: Call[DatabaseJobRequest]) -> DatabaseJob:
         if one.type == spec.type
     )
     request = replace(request, own_data=data, own_timeline=timeline, other_folders=directories)
-    answer = await context.control(spec.id, JOB_VERB, msgspec.to_builtins(request))
-    if answer.problem:
+    response = await context.control(spec.id, JOB_VERB, msgspec.to_builtins(request))
+    if response.problem:
         node = node_name(context.view, context.node)
         raise Refused(
-            [error("database_job_failed", where="node", node=node, why=with_group(answer.problem, request.group))]
+            [error("database_job_failed", where="node", node=node, why=with_group(response.problem, request.group))]
         )
-    job = msgspec.convert(answer.body, DatabaseJob)
+    job = msgspec.convert(response.body, DatabaseJob)
     return replace(job, warnings=tuple(with_group(one, request.group) for one in job.warnings))

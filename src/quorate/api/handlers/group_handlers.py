@@ -31,7 +31,7 @@ from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.resources.probation import check_id_of
 from quorate.runtime.threads import in_thread
-from quorate.schema.can_run import question_about
+from quorate.schema.can_run import preflight_request
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import MaintenanceRequest, MoveRequest
 from quorate.schema.properties import SetPropertiesRequest
@@ -104,7 +104,7 @@ async def destroy_group(call: Call[NoInput]) -> ChangeResponse:
     If the group does not stop in time, nothing is deleted.
     """
     if call.made is not None:
-        return _destroyed(call.made.answer)
+        return _destroyed(call.made.result)
     timeout_s = call.wait_s if call.wait_s is not None else DESTROY_WAIT_S
     ignore = call.flag("ignore_locked")
 
@@ -117,7 +117,7 @@ async def destroy_group(call: Call[NoInput]) -> ChangeResponse:
     if call.is_preview and not take_offline(call.context.view, call.change_context()).writes:
         return await _delete(call, call.name)  # a preview of `take_offline` would not show the deletion
     begun = await start_change(call.context, take_offline, call.step_context())
-    done = begun.answer
+    done = begun.result
     outcome = await wait.wait_for(call.context, wait.group_offline(done.id), timeout_s, begun.revision)
     if outcome != "done":
         kept = warning("group_not_deleted", where=f"group.{done.name}", group=done.name)
@@ -148,10 +148,10 @@ async def create_resource(call: Call[NewResource]) -> ChangeResponse:
         violations = await in_thread(
             resource_definition.validate_with_type, types, new.name, new.type, new.properties, None, new.secrets
         )
-        violations = await check_unit(call, question_about(new), violations)
+        violations = await check_unit(call, preflight_request(new), violations)
         violations = [*violations, *await check_properties(call, new.type, new.properties, None)]
-        violations = [*violations, *await check_disks(call, question_about(new))]
-    running = await find_already_running(call, question_about(new))
+        violations = [*violations, *await check_disks(call, preflight_request(new))]
+    running = await find_already_running(call, preflight_request(new))
     return await call.run_change(
         lambda view, change_context: resource_definition.create_resource(
             view, new, change_context, violations=violations, running_on=running
@@ -172,17 +172,17 @@ async def change_resource(call: Call[ResourceChange]) -> ChangeResponse:
         )
         violations += await check_properties(call, current.type, call.body.properties, current)
     check_before = check_id_of(current) if current is not None else ""
-    answer = await call.run_change(
+    response = await call.run_change(
         lambda view, change_context: resource_definition.change_resource(
             view, call.name, call.body, change_context, violations=violations
         ),
         always_met,
     )
-    now = call.context.view.resources.get(answer.id)
+    now = call.context.view.resources.get(response.id)
     if now is None or check_id_of(now.record) == check_before:
-        return answer
-    found = await try_new_checks(call.context, answer.id, NEW_CHECK_S, until_passed=False)
-    return replace(answer, warnings=(*answer.warnings, *found))
+        return response
+    found = await try_new_checks(call.context, response.id, NEW_CHECK_S, until_passed=False)
+    return replace(response, warnings=(*response.warnings, *found))
 
 
 @one_change
@@ -222,5 +222,5 @@ async def register_type(call: Call[TypeCode]) -> ChangeResponse:
         if command(call.context.view, change_context).writes:
             call.context.note("info", "code of a resource type runs", author=call.author, object=name)
             await in_thread(types.read_code, name, call.body.code)
-    answer = await call.run_change(command, lambda _, done: registered_types.nodes_know_type(done.id))
-    return replace(answer, warnings=(*answer.warnings, *resource_types.unusable_problems(call.context.view, name)))
+    response = await call.run_change(command, lambda _, done: registered_types.nodes_know_type(done.id))
+    return replace(response, warnings=(*response.warnings, *resource_types.unusable_problems(call.context.view, name)))

@@ -13,16 +13,16 @@ from quorate.control.nodes import join as enrolment
 from quorate.control.nodes import join_tokens as tokens
 from quorate.control.nodes import join_witness as witnesses
 from quorate.core.cluster_view import ClusterView
-from quorate.model.enrolment import EnrolmentAnswer, EnrolmentRequest
+from quorate.model.enrolment import EnrolmentRequest, EnrolmentResponse
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.member_log import MemberLog
 from quorate.model.quorum.witness_host import (
     EnrolledWitness,
-    WitnessAnswer,
     WitnessKeys,
     WitnessKeysRequest,
     WitnessLog,
     WitnessRequest,
+    WitnessResponse,
 )
 from quorate.model.records import Snapshot
 from quorate.schema.changes import ChangeResponse
@@ -52,7 +52,7 @@ async def create_token(call: Call[TokenRequest]) -> NewToken:
 async def revoke_token(call: Call[NoInput]) -> ChangeResponse:
     """Revoke a join token. The path contains the token's id or a prefix of it."""
     if call.made is not None:
-        done = call.made.answer
+        done = call.made.result
     else:
         key = await tokens.stored_key(call.context, call.name)
         done = await execute_with_snapshot(
@@ -64,7 +64,7 @@ async def revoke_token(call: Call[NoInput]) -> ChangeResponse:
     return ChangeResponse(id=done.id, name=done.name, changed=done.changed, outcome="accepted")
 
 
-async def join(call: Call[EnrolmentRequest]) -> EnrolmentAnswer:
+async def join(call: Call[EnrolmentRequest]) -> EnrolmentResponse:
     """Join a machine as a node. The request needs a token, but no client certificate."""
     context = call.context
     key = enrolment.token_key(call.body.secret)
@@ -75,7 +75,7 @@ async def join(call: Call[EnrolmentRequest]) -> EnrolmentAnswer:
 
     change_context = new_change_context(context, f"machine {call.body.name}", "join")
     enrolled = await execute_with_snapshot(context, (key,), command, change_context)
-    return EnrolmentAnswer(
+    return EnrolmentResponse(
         node=enrolled.node.node,
         cluster=enrolled.cluster,
         nodes=enrolled.nodes,
@@ -83,7 +83,7 @@ async def join(call: Call[EnrolmentRequest]) -> EnrolmentAnswer:
     )
 
 
-async def join_as_witness(call: Call[WitnessRequest]) -> WitnessAnswer:
+async def join_as_witness(call: Call[WitnessRequest]) -> WitnessResponse:
     """Join a machine as a witness host. The request needs a token, but no client certificate."""
     context = call.context
     key = enrolment.token_key(call.body.secret)
@@ -98,7 +98,7 @@ async def join_as_witness(call: Call[WitnessRequest]) -> WitnessAnswer:
     witnessed = await execute_with_snapshot(context, (key,), command, change_context)
     request, name, address = call.body.certificate_request, call.body.name, call.body.address
     certificate, authority, key_progress = context.signer.witness_keys(request, name, address)
-    return WitnessAnswer(
+    return WitnessResponse(
         cluster_id=witnessed.cluster_id,
         cluster_name=witnessed.cluster_name,
         profile=witnessed.profile,

@@ -22,19 +22,19 @@ from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused
 from quorate.runtime.threads import in_thread
 from quorate.schema.changes import ChangeResponse
-from quorate.schema.cluster import KeysAnswer
+from quorate.schema.cluster import KeysResponse
 from quorate.schema.networks import NodePaths, PathMatrix
 from quorate.schema.nodes import ConfirmOffRequest, EvictRequest
 
 
-async def shared_keys(call: Call[NoInput]) -> KeysAnswer:
+async def shared_keys(call: Call[NoInput]) -> KeysResponse:
     """Return the cluster's shared keys to a node that was down when they were rotated.
 
     An evicted node gets no keys, only the notice that it was evicted.
     """
     if call.caller.is_node:
-        return KeysAnswer(held=await in_thread(call.context.signer.shared_keys))
-    return KeysAnswer(evicted=replacing_keys.find_evicted_node(call.context.view, call.caller.key))
+        return KeysResponse(held=await in_thread(call.context.signer.shared_keys))
+    return KeysResponse(evicted=replacing_keys.find_evicted_node(call.context.view, call.caller.key))
 
 
 async def stop_node(call: Call[NoInput]) -> ChangeResponse:
@@ -51,7 +51,7 @@ async def stop_node(call: Call[NoInput]) -> ChangeResponse:
     except (TemporarilyRefused, ChangeOutcomeUnknown, Refused) as problem:
         if call.is_preview:
             raise
-        changed = nodes.answer_unrecorded_stop(call.context.view, call.context.node, problem.problems)
+        changed = nodes.unrecorded_stop_response(call.context.view, call.context.node, problem.problems)
     if not call.is_preview:
         await call.context.stop_node()
     return changed
@@ -118,12 +118,12 @@ async def list_paths(call: Call[NoInput]) -> PathMatrix:
     Every node that is up is queried.
     """
 
-    async def ask(node: NodeSpec) -> NodePaths | None:
-        answer = await call.ask(node, f"/v1/nodes/{node.node}/paths", b"")
+    async def query(node: NodeSpec) -> NodePaths | None:
+        response = await call.query_node(node, f"/v1/nodes/{node.node}/paths", b"")
         try:
-            return decode(answer, NodePaths, node.name) if answer is not None else None
+            return decode(response, NodePaths, node.name) if response is not None else None
         except Damaged:
             return None
 
-    node_answers = await asyncio.gather(*(ask(node) for node in path_views.others_up(call.context)))
-    return path_views.path_matrix(call.context, [one for one in node_answers if one is not None])
+    responses = await asyncio.gather(*(query(node) for node in path_views.others_up(call.context)))
+    return path_views.path_matrix(call.context, [one for one in responses if one is not None])

@@ -22,32 +22,34 @@ ALERT_COMMAND: Final = PropertyDefinition(
 
 
 async def with_path_warning(
-    answer: ChangeResponse, definitions: Iterable[PropertyDefinition], values: Mapping[str, PropertyValue]
+    response: ChangeResponse, definitions: Iterable[PropertyDefinition], values: Mapping[str, PropertyValue]
 ) -> ChangeResponse:
     """Add a warning to the response if a path in `values` is unsafe for root to use."""
     reason = await path_refusal(definitions, values, REFUSED, DiskWork("its disk", CHANGE_TIMEOUT_S))
-    return replace(answer, warnings=(*answer.warnings, warning("path_unsafe", reason=reason))) if reason else answer
+    return (
+        replace(response, warnings=(*response.warnings, warning("path_unsafe", reason=reason))) if reason else response
+    )
 
 
 @one_change
 async def create_receiver(call: Call[NewAlertReceiver]) -> ChangeResponse:
     """Create an alert receiver. It gets all alerts that are raised from now on."""
     new = call.body
-    answer = await call.run_change(
+    response = await call.run_change(
         lambda view, context: alert_receivers.create_receiver(view, new, context), always_met
     )
-    return await with_path_warning(answer, (ALERT_COMMAND,), {ALERT_COMMAND.name: new.target, "user": new.user})
+    return await with_path_warning(response, (ALERT_COMMAND,), {ALERT_COMMAND.name: new.target, "user": new.user})
 
 
 @one_change
 async def change_receiver(call: Call[AlertReceiverChange]) -> ChangeResponse:
     """Change the settings of an alert receiver. Stored secrets that are no longer used are deleted."""
     given = call.body
-    answer = await call.run_change(
+    response = await call.run_change(
         lambda view, context: alert_receivers.change_receiver(view, call.name, given, context), always_met
     )
-    known = call.context.view.alert_receivers.get(answer.name.casefold())
+    known = call.context.view.alert_receivers.get(response.name.casefold())
     if known is None:
-        return answer
+        return response
     values = {ALERT_COMMAND.name: given.target or known.record.target, "user": given.user or known.record.user}
-    return await with_path_warning(answer, (ALERT_COMMAND,), values)
+    return await with_path_warning(response, (ALERT_COMMAND,), values)

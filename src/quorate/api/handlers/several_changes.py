@@ -176,7 +176,7 @@ async def _note(
     passed = {"reason", "preview", "ignore_agent"}.intersection(route.query)
     query = {name: value for name, value in call.query.items() if name in passed}
     body = read_fields(request.body, route.input_type)
-    noted = _NotedCall(call.context, call.caller, path, query, body, call.ask)
+    noted = _NotedCall(call.context, call.caller, path, query, body, call.query_node)
     await route.handler(noted)
     group = next(iter(path.values()), "") if route.path.startswith("/v1/groups/") else ""
     return [replace(part, group=group) for part in noted.parts]
@@ -207,20 +207,20 @@ def _combined(
         try:
             change = part.command(combined.view, replace(change_context, id=part.id))
             combined.add(change)
-            done.append(change.answer)
+            done.append(change.result)
         except Refused as refused:
             # After a rejected change, later ones may lack the object that it would have created.
             problems += _at(number, (one for one in refused.problems if not problems or one.code not in _MISSING))
     if problems:
         raise Refused(problems)
     first, name = done[0], title[:MAX_TITLE_CHARACTERS] or counted(len(parts), "change")
-    answer = replace(
+    result = replace(
         first,
         name=name,
         changed=bool(combined.writes),
         warnings=tuple(warning for one in done for warning in one.warnings),
     )
-    change = combined.change(answer)
+    change = combined.change(result)
     if not combined.writes:
         return change
     names = tuple(dict.fromkeys(one.name for one in done))

@@ -49,7 +49,7 @@ async def resource_log(call: Call[NoInput]) -> ResourceLog:
     pairs = (one.partition(":") for one in call.query.get("after", "").split(","))
     after_us = {whole_number(node): whole_number(at_us) or 0 for node, _, at_us in pairs}
 
-    async def ask(node: NodeSpec) -> ResourceLog | None:
+    async def query(node: NodeSpec) -> ResourceLog | None:
         request = ResourceLogRequest(resource=resource, limit=limit, after_us=after_us.get(node.node, 0))
         if node.node == context.node:
             try:
@@ -59,19 +59,19 @@ async def resource_log(call: Call[NoInput]) -> ResourceLog:
                 return None  # the lines of the other nodes are still useful
         if node.node not in view.authority.up():
             return None
-        answer = await call.ask(node, f"/v1/nodes/{node.node}/resource-log", encode(request), LOG_TIMEOUT_S)
+        response = await call.query_node(node, f"/v1/nodes/{node.node}/resource-log", encode(request), LOG_TIMEOUT_S)
         try:
-            return decode(answer, ResourceLog, node.name) if answer is not None else None
+            return decode(response, ResourceLog, node.name) if response is not None else None
         except Damaged:
             return None
 
     nodes = [known.record for _, known in sorted(view.nodes.items()) if instance_node(named) in {0, known.record.node}]
-    answers = list(zip(nodes, await asyncio.gather(*map(ask, nodes)), strict=True))
-    after_us |= {node.node: one.lines[-1].at_us for node, one in answers if one and one.lines}
-    lines = (replace(line, node=node.name) for node, one in answers if one for line in one.lines)
+    responses = list(zip(nodes, await asyncio.gather(*map(query, nodes)), strict=True))
+    after_us |= {node.node: one.lines[-1].at_us for node, one in responses if one and one.lines}
+    lines = (replace(line, node=node.name) for node, one in responses if one for line in one.lines)
     return ResourceLog(
         lines=tuple(sorted(lines, key=lambda line: line.at_us)[-limit:]),
-        silent=tuple(node.name for node, one in answers if one is None),
+        silent=tuple(node.name for node, one in responses if one is None),
         after=",".join(f"{node.node}:{after_us[node.node]}" for node in nodes if node.node in after_us),
     )
 

@@ -20,7 +20,7 @@ from quorate.schema.users import (
     CertificateRenewalRequest,
     IssuedCertificate,
     PasswordRequest,
-    SignInLinkAnswer,
+    SignInLinkResponse,
     UserCertificateRequest,
 )
 
@@ -62,18 +62,18 @@ async def set_password(call: Call[PasswordRequest]) -> ChangeResponse:
 async def revoke_user(call: Call[NoInput]) -> ChangeResponse:
     """Revoke a user's certificates, password, sessions and unused join tokens."""
     name = call.name
-    answer = await call.run_change(lambda view, change_context: users.revoke_user(view, name, change_context), None)
+    response = await call.run_change(lambda view, change_context: users.revoke_user(view, name, change_context), None)
     if "follow" in call.query:
-        return answer
+        return response
     with contextlib.suppress(TemporarilyRefused):  # its response would claim that nothing changed
         for _ in range(MAX_ATTEMPTS):
             rest = await execute(call.context, lambda view, at: users.revoke_rest(view, name, at), call.step_context())
             if not rest.changed:
-                return answer
-    raise ChangeOutcomeUnknown(Refused([error("revocation_unfinished", where=f"user.{name}", user=answer.name)]))
+                return response
+    raise ChangeOutcomeUnknown(Refused([error("revocation_unfinished", where=f"user.{name}", user=response.name)]))
 
 
-async def make_sign_in_link(call: Call[NoInput]) -> SignInLinkAnswer:
+async def make_sign_in_link(call: Call[NoInput]) -> SignInLinkResponse:
     """Create a single-use link that signs the caller in to the console."""
     code = secrets.token_urlsafe(SECRET_BYTES)
     own = sessions.hash_of(code)
@@ -82,7 +82,7 @@ async def make_sign_in_link(call: Call[NoInput]) -> SignInLinkAnswer:
         lambda view, change_context: sessions.make_link(view, call.caller, call.context.node, own, change_context),
         call.change_context(),
     )
-    return SignInLinkAnswer(code=code, lasts_s=LINK_S, addresses=_console_addresses(call.context))
+    return SignInLinkResponse(code=code, lasts_s=LINK_S, addresses=_console_addresses(call.context))
 
 
 def _console_addresses(context: Context) -> tuple[str, ...]:

@@ -16,18 +16,18 @@ from quorate.control.queries.validation import joining_refusals, validation_repo
 from quorate.core.reasons import node_name
 from quorate.model.base import Damaged, decode, encode, replace
 from quorate.model.nodes import NodeSpec
-from quorate.schema.probes import JoiningAnswer, JoiningCheck, ProbePlan, SentProbes
+from quorate.schema.probes import JoiningCheck, JoiningResponse, ProbePlan, SentProbes
 from quorate.schema.validation import MachineFacts, ValidationReport
 
 OWN_MEMBER_S = 7.0
 """Seconds that a validation waits for this node's etcd member, which may have just started."""
-ASKED_MEMBER_S = 1.0
+REMOTE_ETCD_WAIT_S = 1.0
 """The same wait on other nodes. Their whole response must arrive within `app.ASK_LIMIT_S`."""
 
 
 async def node_facts(call: Call[NoInput]) -> MachineFacts:
     """Return what this node knows about its machine: software, clock, names and addresses."""
-    return await call.context.machine_facts(ASKED_MEMBER_S)
+    return await call.context.machine_facts(REMOTE_ETCD_WAIT_S)
 
 
 async def validate_cluster(call: Call[NoInput]) -> ValidationReport:
@@ -38,10 +38,10 @@ async def validate_cluster(call: Call[NoInput]) -> ValidationReport:
     context = call.context
     clocks_s: dict[str, float] = {}
 
-    async def ask(node: NodeSpec) -> MachineFacts | None:
-        answer = await call.ask(node, f"/v1/nodes/{node.node}/facts", b"")
+    async def query(node: NodeSpec) -> MachineFacts | None:
+        response = await call.query_node(node, f"/v1/nodes/{node.node}/facts", b"")
         try:
-            facts = decode(answer, MachineFacts, node.name) if answer is not None else None
+            facts = decode(response, MachineFacts, node.name) if response is not None else None
         except Damaged:
             return None
         if facts is not None:
@@ -49,17 +49,17 @@ async def validate_cluster(call: Call[NoInput]) -> ValidationReport:
         return facts
 
     others, own_name = others_up(context), node_name(context.view, context.node)
-    own, paths, answers = await asyncio.gather(
-        context.machine_facts(OWN_MEMBER_S), list_paths(call), asyncio.gather(*map(ask, others))
+    own, paths, responses = await asyncio.gather(
+        context.machine_facts(OWN_MEMBER_S), list_paths(call), asyncio.gather(*map(query, others))
     )
     clocks_s[own_name] = 0.0
-    found = {own_name: own} | {node.name: facts for node, facts in zip(others, answers, strict=True)}
+    found = {own_name: own} | {node.name: facts for node, facts in zip(others, responses, strict=True)}
     return await run_in_thread(
         lambda read: validation_report(read, found, clocks_s, paths.paths, context.wall_time()), context
     )
 
 
-async def check_joining(call: Call[JoiningCheck]) -> JoiningAnswer:
+async def check_joining(call: Call[JoiningCheck]) -> JoiningResponse:
     """Check whether machines could join the cluster, and have all nodes send probe packets to them.
 
     Nothing is changed. `quorate validate --join` measures the opposite direction.
@@ -68,7 +68,7 @@ async def check_joining(call: Call[JoiningCheck]) -> JoiningAnswer:
     refusals = joining_refusals(context, call.body.machines)
     sent: dict[str, SentProbes] = {}
 
-    async def ask(node: NodeSpec) -> None:
+    async def query(node: NodeSpec) -> None:
         own = {*node.addresses.values()}
         place = next(
             (number for number, one in enumerate(plan.machines) if one.permit and own & {*one.addresses.values()}), None
@@ -78,13 +78,13 @@ async def check_joining(call: Call[JoiningCheck]) -> JoiningAnswer:
         if node.node == context.node:
             sent[node.name] = await context.send_probes(replace(plan, own=place))
             return
-        answer = await call.ask(node, f"/v1/nodes/{node.node}/probes", encode(replace(plan, own=place)))
-        if answer is not None:
+        response = await call.query_node(node, f"/v1/nodes/{node.node}/probes", encode(replace(plan, own=place)))
+        if response is not None:
             with contextlib.suppress(Damaged):
-                sent[node.name] = decode(answer, SentProbes, node.name)
+                sent[node.name] = decode(response, SentProbes, node.name)
 
-    await asyncio.gather(*map(ask, (context.view.nodes[context.node].record, *others_up(context))))
-    return JoiningAnswer(refusals=refusals, sent=sent)
+    await asyncio.gather(*map(query, (context.view.nodes[context.node].record, *others_up(context))))
+    return JoiningResponse(refusals=refusals, sent=sent)
 
 
 async def send_probes(call: Call[ProbePlan]) -> SentProbes:

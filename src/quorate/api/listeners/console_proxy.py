@@ -99,10 +99,10 @@ class ConsoleProxy:
         passed = _Passed(address, writer, asyncio.get_running_loop().time())
         self._passed.add(passed)
         try:
-            answers, console = await self._connect(address, port)
+            responses, console = await self._connect(address, port)
             async with asyncio.TaskGroup() as both:
                 both.create_task(_copy(reader, console, passed))
-                both.create_task(_copy(answers, writer, passed))
+                both.create_task(_copy(responses, writer, passed))
         except* OSError:
             pass  # one side disconnected, and the other is closed below
         finally:

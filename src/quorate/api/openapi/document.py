@@ -14,7 +14,7 @@ from typing import Any, Final
 import msgspec
 
 from quorate.api.call import NoInput
-from quorate.api.openapi.texts import ABOUT, ANSWERS, EXAMPLES, TAGS, tag_of
+from quorate.api.openapi.texts import ABOUT, ERROR_RESPONSES, EXAMPLES, TAGS, tag_of
 from quorate.api.query_parameters import QUERY_PARAMETERS
 from quorate.api.routes import EVENT_PARAMETERS, EVENTS_PATH, ROUTES, Route
 from quorate.control.execution.access import Role
@@ -50,7 +50,7 @@ def openapi(version: str) -> Json:
         "paths": paths,
         "components": {
             "schemas": _schemas(),
-            "responses": {answer.name: _failure(answer.description) for answer in ANSWERS.values()},
+            "responses": {response.name: _failure(response.description) for response in ERROR_RESPONSES.values()},
             "securitySchemes": {
                 "certificate": {"type": "mutualTLS", "description": "The certificate of a person or a node."}
             },
@@ -69,7 +69,7 @@ def _operation(route: Route) -> Json:
         "summary": summary.rstrip("."),
         "x-role": route.role.name.lower(),
         "parameters": [*([_NAME] if "{name}" in route.path else []), *map(_query_parameter, route.query)],
-        "responses": {str(status): answer for status, answer in _answers(route)},
+        "responses": {str(status): response for status, response in _responses(route)},
     }
     if description:
         operation["description"] = description
@@ -96,16 +96,16 @@ def _query_parameter(name: str) -> Json:
     return found | ({"required": True} if known.required else {})
 
 
-def _answers(route: Route) -> Iterator[tuple[int, Json]]:
+def _responses(route: Route) -> Iterator[tuple[int, Json]]:
     """Yield the possible responses of a route, with their status codes."""
-    answer = _json_of(route.answer_type)
-    if route.answer_type is ChangeResponse:
-        yield 200, {"description": "The change is done, or nothing had to be changed.", "content": answer}
-        yield 202, {"description": "The operation has started, but has not finished yet.", "content": answer}
+    response = _json_of(route.response_type)
+    if route.response_type is ChangeResponse:
+        yield 200, {"description": "The change is done, or nothing had to be changed.", "content": response}
+        yield 202, {"description": "The operation has started, but has not finished yet.", "content": response}
     else:
-        yield 200, {"description": "The response.", "content": answer}
+        yield 200, {"description": "The response.", "content": response}
     refers = "{name}" in route.path or bool(route.query) or route.input_type is not NoInput
-    for status, known in ANSWERS.items():
+    for status, known in ERROR_RESPONSES.items():
         if (refers or not known.if_names) and (route.changes or not known.if_changes):
             yield status, {"$ref": f"#/components/responses/{known.name}"}
 
@@ -149,7 +149,10 @@ _EVENTS: Final[Json] = {
     ],
     "responses": {
         "200": {"description": "The events.", "content": {"text/event-stream": {"schema": _SENT_EVENT}}},
-        **{str(status): {"$ref": f"#/components/responses/{ANSWERS[status].name}"} for status in (403, 422, 500)},
+        **{
+            str(status): {"$ref": f"#/components/responses/{ERROR_RESPONSES[status].name}"}
+            for status in (403, 422, 500)
+        },
     },
 }
 
@@ -157,8 +160,8 @@ _EVENTS: Final[Json] = {
 def _schemas() -> Json:
     """Return the schemas of all types, by name."""
     inputs = [route.input_type for route in ROUTES if route.input_type is not NoInput]
-    answers: list[type[Value]] = [ProblemDocument, Event, *(route.answer_type for route in ROUTES)]
-    sent, received = _schemas_of(inputs), _schemas_of(answers)
+    outputs: list[type[Value]] = [ProblemDocument, Event, *(route.response_type for route in ROUTES)]
+    sent, received = _schemas_of(inputs), _schemas_of(outputs)
     for name, schema in sent.items():
         if name not in received and "properties" in schema:
             schema["additionalProperties"] = False

@@ -66,7 +66,7 @@ def tag_of(path: str) -> str:
     return next(tag.name for tag in TAGS if word in tag.words)
 
 
-class FailureAnswer(NamedTuple):
+class ErrorResponse(NamedTuple):
     """The response to a request that was not executed, or whose outcome is unknown."""
 
     name: str
@@ -77,17 +77,17 @@ class FailureAnswer(NamedTuple):
     """True if only requests that change something can get this response."""
 
 
-ANSWERS: Final[Mapping[int, FailureAnswer]] = {
-    403: FailureAnswer("NotAllowed", "The caller may not send this request. Nothing was changed."),
-    404: FailureAnswer("NotFound", "An object that the request names does not exist. Nothing was changed.", True),
-    409: FailureAnswer(
+ERROR_RESPONSES: Final[Mapping[int, ErrorResponse]] = {
+    403: ErrorResponse("NotAllowed", "The caller may not send this request. Nothing was changed."),
+    404: ErrorResponse("NotFound", "An object that the request names does not exist. Nothing was changed.", True),
+    409: ErrorResponse(
         "Conflict", "The current state of the cluster does not allow this request. Nothing was changed.", True
     ),
-    413: FailureAnswer("TooLarge", "The body of the request is too large. Nothing was changed.", if_changes=True),
-    422: FailureAnswer("WrongRequest", "The request is wrong. Nothing was changed."),
-    500: FailureAnswer("Fault", "Quorate has a fault. The result of the request is not known."),
-    503: FailureAnswer("Unavailable", "The node cannot execute the request now. Nothing was changed."),
-    504: FailureAnswer("ResultUnknown", "The response was lost. The result of the request is not known."),
+    413: ErrorResponse("TooLarge", "The body of the request is too large. Nothing was changed.", if_changes=True),
+    422: ErrorResponse("WrongRequest", "The request is wrong. Nothing was changed."),
+    500: ErrorResponse("Fault", "Quorate has a fault. The result of the request is not known."),
+    503: ErrorResponse("Unavailable", "The node cannot execute the request now. Nothing was changed."),
+    504: ErrorResponse("ResultUnknown", "The response was lost. The result of the request is not known."),
 }
 """The error responses, by status code."""
 

@@ -73,7 +73,7 @@ def certificate(session: Session, name: str, role: str, days: int, folder: str) 
     request = pki.make_request(key, "user").decode()
     request_body = UserCertificateRequest(name=name, role=role, certificate_request=request, days=days)
     with new_directory(directory_path) as opened:
-        issued = session.cluster.ask(IssuedCertificate, "POST", "users", body=request_body)
+        issued = session.cluster.request(IssuedCertificate, "POST", "users", body=request_body)
         profile = Profile(
             cluster=issued.cluster,
             endpoints=issued.endpoints,
@@ -178,9 +178,9 @@ def console(session: Session) -> None:
     Example:
       quorate console
     """
-    from quorate.schema.users import SignInLinkAnswer
+    from quorate.schema.users import SignInLinkResponse
 
-    made = session.cluster.ask(SignInLinkAnswer, "POST", "sign-in-link")
+    made = session.cluster.request(SignInLinkResponse, "POST", "sign-in-link")
     if session.as_json:
         return session.print_json({"addresses": made.addresses, "code": made.code, "lasts_s": made.lasts_s})
     for address in made.addresses:
@@ -217,7 +217,7 @@ def create(session: Session, hours: int, witness: bool, quiet: bool) -> None:
 
     if quiet:
         refuse_options("with --quiet", "as_json")
-    made = session.cluster.ask(NewToken, "POST", "tokens", body=TokenRequest(hours=hours, witness=witness))
+    made = session.cluster.request(NewToken, "POST", "tokens", body=TokenRequest(hours=hours, witness=witness))
     if quiet:
         say(made.token)
     else:

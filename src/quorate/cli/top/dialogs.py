@@ -213,7 +213,7 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
             preview=wait_s is None,
             wait_s=wait_s,
         )
-        return change.answer
+        return change.response
 
     async def _look(self, notice: str = "") -> None:
         form = self._form

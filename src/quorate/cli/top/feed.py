@@ -96,7 +96,7 @@ class Feed:
 
     async def _is_current(self) -> bool:
         """Ask for the nodes alone, and return True if nothing has changed since the last full read."""
-        found = await self._cluster.fetch(NodeList, "nodes", answer_limit_s=ANSWER_TIMEOUT_S)
+        found = await self._cluster.fetch(NodeList, "nodes", timeout_s=ANSWER_TIMEOUT_S)
         assert self.answers is not None
         status = self.answers.status
         if _position(found.as_of) != _position(status.as_of) or found.nodes != status.nodes:
@@ -111,7 +111,7 @@ class Feed:
             self._is_new.clear()
             began_s = time.monotonic()
             with contextlib.suppress(CallFailed, Refused):  # the other requests say so
-                self.forecast = await self._cluster.fetch(Forecast, "forecast", answer_limit_s=FORECAST_TIMEOUT_S)
+                self.forecast = await self._cluster.fetch(Forecast, "forecast", timeout_s=FORECAST_TIMEOUT_S)
                 self._updated()
             await asyncio.sleep((time.monotonic() - began_s) * (1 / FORECAST_SHARE - 1))
 

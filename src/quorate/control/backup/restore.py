@@ -45,7 +45,7 @@ from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model.backup.archive import Backup
-from quorate.model.backup.restore import RestoreAnswer, RestoreItem, RestoreRequest
+from quorate.model.backup.restore import RestoreItem, RestoreRequest, RestoreResult
 from quorate.model.base import Damaged, replace
 from quorate.model.problems import Problem, Refused, Severity, error, has_errors, warning
 from quorate.model.records import Snapshot
@@ -62,7 +62,7 @@ FAILURES: Final = (Refused, TemporarilyRefused, ChangeOutcomeUnknown)
 
 async def restore(
     context: Context, request: RestoreRequest, author: str, reason: str, keys: SecretKeys | None = None
-) -> RestoreAnswer:
+) -> RestoreResult:
     """Restore the configuration of the cluster from a backup.
 
     Raises Refused, TemporarilyRefused or ChangeOutcomeUnknown. `keys` holds the key derived from the backup's
@@ -98,13 +98,13 @@ async def restore(
     problems += _busy(busy, force=request.force) + removal_problems(context.view, found)
     problems += lost_label_problems(context.view, wanted, frozenset(group.id for group in busy))
     manifest = backup.manifest
-    answer = RestoreAnswer(
+    response = RestoreResult(
         cluster=manifest.cluster_name, revision=manifest.revision, at=manifest.at, preview=request.preview
     )
     if request.preview:
         # A preview changes nothing, so problems that need --yes or --force are only warnings.
         problems = [replace(one, severity=Severity.WARNING) if one.override else one for one in problems]
-        return replace(answer, items=tuple(item for unit in found for item in unit.items), problems=tuple(problems))
+        return replace(response, items=tuple(item for unit in found for item in unit.items), problems=tuple(problems))
     if has_errors(problems):
         raise Refused(dict.fromkeys(problems))
     detail = f"backup of {manifest.cluster_name} at revision {manifest.revision}, {manifest.at}"
@@ -134,7 +134,7 @@ async def restore(
                 offline = left_offline(context.view, found)
                 problems += _offline_warnings(offline)
                 names_offline = tuple(group.name for group in offline)
-                return replace(answer, left_offline=names_offline, items=items, parts=parts, problems=tuple(problems))
+                return replace(response, left_offline=names_offline, items=items, parts=parts, problems=tuple(problems))
             items += done.items
         raise TemporarilyRefused(Refused([error("restore_unfinished")]))
     except FAILURES as failed:

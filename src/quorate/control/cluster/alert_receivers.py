@@ -153,11 +153,11 @@ def change_receiver(
     if problems:
         raise Refused(problems)
     changed = with_secrets(changed, new_secrets, change_context)
-    answer = ChangeResult(id=receiver.name, name=receiver.name, changed=changed != receiver)
+    result = ChangeResult(id=receiver.name, name=receiver.name, changed=changed != receiver)
     if changed == receiver:
-        return no_change(answer)
+        return no_change(result)
     key = _key(receiver.name)
-    change = Change((guard(key, view.alert_receivers[name.casefold()]),), (put(key, changed),), answer)
+    change = Change((guard(key, view.alert_receivers[name.casefold()]),), (put(key, changed),), result)
     return audited(change, change_context, "set", "alert_receiver")
 
 

@@ -78,11 +78,11 @@ def change_check(
     changed = replace(spec, **settings_of(request))
     if problems := check_problems(changed):
         raise Refused(problems)
-    answer = ChangeResult(id=spec.name, name=spec.name, changed=changed != spec)
+    result = ChangeResult(id=spec.name, name=spec.name, changed=changed != spec)
     if changed == spec:
-        return no_change(answer)
+        return no_change(result)
     key = keys.SPEC_CHECK + name.casefold()
-    change = Change((guard(key, view.checks[name.casefold()]),), (put(key, changed),), answer)
+    change = Change((guard(key, view.checks[name.casefold()]),), (put(key, changed),), result)
     return audited(change, change_context, "set", "check")
 
 
@@ -93,8 +93,8 @@ def delete_check(view: ClusterView, name: str, change_context: ChangeContext) ->
         raise Refused(
             [error("check_in_use", where="check", check=spec.name, groups=", ".join(groups), group=groups[0])]
         )
-    answer = ChangeResult(id=spec.name, name=spec.name)
-    change = Change((guard(key, view.checks[name.casefold()]),), (delete(key),), answer)
+    result = ChangeResult(id=spec.name, name=spec.name)
+    change = Change((guard(key, view.checks[name.casefold()]),), (delete(key),), result)
     return audited(change, change_context, "delete", "check")
 
 

@@ -53,7 +53,7 @@ def change_address(view: ClusterView, address: str, change_context: ChangeContex
         if not not_online_problems(combined.view, spec, frozenset({"online", "starting"})):
             restarted = resource_fail(combined.view, CORE_ADDRESS, change_context)  # clients can use the address now
             combined.add(restarted)
-            return combined.change(replace(done, operation=restarted.answer.operation))
+            return combined.change(replace(done, operation=restarted.result.operation))
         if combined.view.intent(CORE_GROUP).persistent_state:
             combined.add(group_online(combined.view, CORE_GROUP, change_context))
         return combined.change(done)

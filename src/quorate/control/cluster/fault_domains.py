@@ -136,7 +136,7 @@ def import_fault_domains(
     if problems:
         raise Refused(problems)
     change = _write(view, domains, domains, places, change_context, "import", "fault domains")
-    return replace(change, answer=replace(change.answer, warnings=tuple(_losses(view, domains, places))))
+    return replace(change, result=replace(change.result, warnings=tuple(_losses(view, domains, places))))
 
 
 def _losses(view: ClusterView, domains: Domains, places: Places) -> Iterator[Problem]:

@@ -32,7 +32,7 @@ from quorate.model.fencing import (
 from quorate.model.problems import Problem, Refused, error, quoted, warning
 from quorate.model.records import guard
 from quorate.model.secret_rule import is_secret_name
-from quorate.ports.fencing import AgentAnswer
+from quorate.ports.fencing import AgentResult
 from quorate.ports.secret_keys import CannotOpen
 from quorate.runtime.threads import in_thread
 from quorate.schema.fencing import (
@@ -80,8 +80,8 @@ def create_device(
     device = with_secrets(device, secrets, change_context)
     warnings = () if installed else (warning("fence_agent_missing", where="agent", agent=request.agent),)
     key = _key(request.name)
-    answer = ChangeResult(id=request.name, name=request.name, warnings=warnings)
-    change = Change((guard(key, None),), (put(key, device),), answer)
+    result = ChangeResult(id=request.name, name=request.name, warnings=warnings)
+    change = Change((guard(key, None),), (put(key, device),), result)
     return audited(
         change, change_context, "create", "fence_device", f"{request.agent} for {', '.join(sorted(request.plugs))}"
     )
@@ -120,28 +120,28 @@ def change_device(
     given = {**request.parameters, **request.secrets}
     hidden = {n for n in given if n in request.secrets or n in device.secrets or is_secret_name(n)}
     values = {n: v for n, v in given.items() if v is not None}
-    asked = NewFenceDevice(
+    requested = NewFenceDevice(
         name=device.name,
         plugs=device.plugs if request.plugs is None else request.plugs,
         parameters={n: v for n, v in values.items() if n not in hidden},
         secrets={n: v for n, v in values.items() if n in hidden},
         **{n: getattr(device if getattr(request, n) is None else request, n) for n in SETTINGS},
     )
-    problems = device_problems(asked)
+    problems = device_problems(requested)
     plugs = device.plugs if request.plugs is None else _plugs_by_number(view, request.plugs, problems)
     if problems:
         raise Refused(problems)
-    device = replace(device, plugs=plugs, **{n: getattr(asked, n) for n in SETTINGS})
+    device = replace(device, plugs=plugs, **{n: getattr(requested, n) for n in SETTINGS})
     left = {n: v for n, v in device.parameters.items() if n not in given}
     changed = with_secrets(
-        replace(device, parameters={**left, **asked.parameters}), {n: given[n] for n in hidden}, change_context
+        replace(device, parameters={**left, **requested.parameters}), {n: given[n] for n in hidden}, change_context
     )
     current = view.fence_devices[name.casefold()]
-    answer = ChangeResult(id=device.name, name=device.name, changed=changed != current.record)
+    result = ChangeResult(id=device.name, name=device.name, changed=changed != current.record)
     if changed == current.record:
-        return no_change(answer)
+        return no_change(result)
     key = _key(device.name)
-    change = Change((guard(key, current),), (put(key, changed),), answer)
+    change = Change((guard(key, current),), (put(key, changed),), result)
     return audited(change, change_context, "set", "fence_device")
 
 
@@ -263,14 +263,14 @@ async def check_device(context: Context, name: str) -> FenceTest:
     except CannotOpen as problem:
         refusal = error("fence_secret_unreadable", where="secrets", device=device.name, why=problem)
         raise Refused([refusal]) from problem
-    answer = await context.agents.call(device.agent, agent_inputs(device, secrets, 0, "", "monitor"), timeout_s)
-    checks = [FenceCheck(action="monitor", succeeded=answer.status == 0, found=_answer_words(answer, "answers"))]
+    result = await context.agents.call(device.agent, agent_inputs(device, secrets, 0, "", "monitor"), timeout_s)
+    checks = [FenceCheck(action="monitor", succeeded=result.status == 0, found=_result_text(result, "answers"))]
     for number in sorted(map(int, device.plugs)):
         node = node_name(view, number)
-        answer = await context.agents.call(
+        result = await context.agents.call(
             device.agent, agent_inputs(device, secrets, number, node, "status"), timeout_s
         )
-        checks.append(_plug_check(view, number, answer))
+        checks.append(_plug_check(view, number, result))
     if len(device.plugs) > 1 and all(check.found == "on" for check in checks[1:]):
         # An agent for a single machine, such as fence_ipmilan, ignores the plug and would fence the wrong node.
         inputs = agent_inputs(replace(device, plugs={"0": NO_PLUG}), secrets, 0, NO_PLUG, "status")
@@ -287,18 +287,18 @@ async def check_device(context: Context, name: str) -> FenceTest:
     )
 
 
-def _plug_check(view: ClusterView, node: int, answer: AgentAnswer) -> FenceCheck:
+def _plug_check(view: ClusterView, node: int, result: AgentResult) -> FenceCheck:
     """Evaluate a plug's status. A device that reports a running node as off would confirm a failed fencing."""
     name, member = node_name(view, node), view.authority.up().get(node)
-    if answer.status != 2:
-        return FenceCheck(action="status", node=name, succeeded=answer.status == 0, found=_answer_words(answer, "on"))
+    if result.status != 2:
+        return FenceCheck(action="status", node=name, succeeded=result.status == 0, found=_result_text(result, "on"))
     if member is not None and member.record.suspicion is None:
         found = "off, but the node runs; check the plug and the address of the device"
         return FenceCheck(action="status", node=name, succeeded=False, found=found)
     return FenceCheck(action="status", node=name, succeeded=True, found="off")
 
 
-def _answer_words(answer: AgentAnswer, succeeded: str) -> str:
-    if answer.status == 0:
+def _result_text(result: AgentResult, succeeded: str) -> str:
+    if result.status == 0:
         return succeeded
-    return answer.words or f"exit status {answer.status}"
+    return result.words or f"exit status {result.status}"

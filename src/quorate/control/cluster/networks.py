@@ -47,7 +47,7 @@ def change_network(
     change = Change(
         guards=_all_guards(view) if wanted.role != spec.role else (_guard(view, spec),),
         writes=(put(keys.SPEC_NETWORK + spec.id, wanted),),
-        answer=ChangeResult(id=spec.id, name=spec.name),
+        result=ChangeResult(id=spec.id, name=spec.name),
     )
     return audited(change, change_context, "change", "network")
 
@@ -94,7 +94,7 @@ def change_interface(
     change = Change(
         guards=(_guard(view, network),),
         writes=(put(keys.SPEC_NETWORK + network.id, wanted),),
-        answer=ChangeResult(id=network.id, name=name),
+        result=ChangeResult(id=network.id, name=name),
     )
     return audited(change, change_context, "change", "interface")
 

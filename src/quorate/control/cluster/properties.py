@@ -49,8 +49,8 @@ def change_cluster(view: ClusterView, request: PropertyChange, change_context: C
     if address is not None:
         made = change_address(combined.view, str(address), change_context)
         combined.add(made)
-        values[ADDRESS.name], operation = address, made.answer.operation
-        warnings += made.answer.warnings
+        values[ADDRESS.name], operation = address, made.result.operation
+        warnings += made.result.warnings
     done = ChangeResult(id=known.record.id, name=known.record.name, operation=operation, warnings=warnings)
     if not combined.writes:
         return no_change(replace(done, changed=False, warnings=()))
@@ -86,7 +86,7 @@ def rename_cluster(view: ClusterView, request: NewName, change_context: ChangeCo
     if request.name == known.record.name:
         return no_change(ChangeResult(id=known.record.id, name=request.name, changed=False))
     published = publish_name(view, known.record.name, request.name, change_context)
-    names = published.answer.name
+    names = published.result.name
     later = (warning("name_being_published", where="name", names=names),) if names else ()
     combined = CombinedChange(view)
     combined.add(write_cluster(known, replace(known.record, name=request.name), change_context, "rename"))
@@ -107,7 +107,7 @@ def write_cluster(
     change = Change(
         guards=(guard(keys.SPEC_CLUSTER, known),),
         writes=(put(keys.SPEC_CLUSTER, changed),),
-        answer=ChangeResult(id=changed.id, name=changed.name, warnings=warnings),
+        result=ChangeResult(id=changed.id, name=changed.name, warnings=warnings),
     )
     return audited(change, change_context, verb, "cluster", detail)
 
@@ -130,7 +130,7 @@ def upgrade_level(view: ClusterView, change_context: ChangeContext) -> Change[Ch
     if not change_context.preview:
         return change
     level_warning = warning("level_would_rise", where="cluster", level=level, target=target)
-    return Change(change.guards, change.writes, replace(change.answer, warnings=(level_warning,)))
+    return Change(change.guards, change.writes, replace(change.result, warnings=(level_warning,)))
 
 
 def _upgrade_problems(view: ClusterView, target: int) -> list[Problem]:

@@ -43,8 +43,8 @@ def register_type(
         problems += [problem for spec in _users(view, name) for problem in _misfits(view, spec, manifest)]
     if has_errors(problems):
         raise Refused(problems)
-    key, answer = keys.SPEC_TYPE + name, ChangeResult(id=name, name=name, warnings=tuple(problems))
-    change = Change((guard(key, known),), (put(key, record),), answer)
+    key, result = keys.SPEC_TYPE + name, ChangeResult(id=name, name=name, warnings=tuple(problems))
+    change = Change((guard(key, known),), (put(key, record),), result)
     return audited(change, change_context, "register", "resource_type", f"version {record.version}")
 
 

@@ -163,7 +163,7 @@ def redeem_link(
     begun = begin_session(
         view, session, new_session(link.name, link.role, link.credential, source, change_context.at_s)
     )
-    return Change((*begun.guards, guard(key, known)), (*begun.writes, delete(key)), begun.answer)
+    return Change((*begun.guards, guard(key, known)), (*begun.writes, delete(key)), begun.result)
 
 
 def caller_of_session(view: ClusterView, known: SignedIn | None, now_s: float) -> Caller | None:

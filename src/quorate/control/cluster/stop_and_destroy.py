@@ -66,7 +66,7 @@ def destroy_cluster(view: ClusterView, request: DestroyRequest, change_context: 
     change = Change(
         guards=(guard(keys.SPEC_CLUSTER, known), *guards),
         writes=(put(keys.SPEC_CLUSTER, destroyed), *writes),
-        answer=ChangeResult(
+        result=ChangeResult(
             id=cluster.id,
             name=cluster.name,
             operation=change_context.id,

@@ -84,7 +84,7 @@ class FileCommands:
             return False
         if change.writes:
             self.combined.add(change)
-        self.warnings += [_placed(path, one) for one in change.answer.warnings]
+        self.warnings += [_placed(path, one) for one in change.result.warnings]
         return True
 
     def create(self, name: str, path: str, command: Callable[..., Change[ChangeResult]], *given: object) -> bool:

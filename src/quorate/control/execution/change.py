@@ -45,12 +45,12 @@ class ChangeContext(LocalValue):
 class Change(LocalValue, Generic[A]):
     """The writes of a command, committed atomically if all guards hold.
 
-    `answer` is returned to the command's caller.
+    `result` is returned to the command's caller.
     """
 
     guards: tuple[Guard, ...]
     writes: tuple[Write, ...]
-    answer: A
+    result: A
 
 
 class ChangeResult(Value, frozen=True, kw_only=True):
@@ -79,16 +79,16 @@ def delete(key: str) -> Delete:
     return Delete(key)
 
 
-def no_change(answer: A) -> Change[A]:
+def no_change(result: A) -> Change[A]:
     """Return an empty transaction, for an object that is already in the requested state."""
-    return Change((), (), answer)
+    return Change((), (), result)
 
 
 def audited(
     change: Change[ChangeResult], change_context: ChangeContext, verb: str, kind: str, detail: str = ""
 ) -> Change[ChangeResult]:
     """Return the transaction with an audit record about the object named in its result."""
-    done = change.answer
+    done = change.result
     return with_audit_record(
         change,
         change_context,

@@ -21,13 +21,13 @@ A = TypeVar("A", bound=Value)
 
 def with_clear_secret_warnings(view: ClusterView, change: Change[A]) -> Change[A]:
     """Return the transaction with a warning for each new value that seems to contain a secret."""
-    answer = change.answer
-    if not isinstance(answer, ChangeResult):
+    result = change.result
+    if not isinstance(result, ChangeResult):
         return change
     found = [problem for write in change.writes if isinstance(write, Put) for problem in _warnings(view, write)]
     if not found:
         return change
-    return replace(change, answer=replace(answer, warnings=(*answer.warnings, *found[:MAX_PROBLEMS])))
+    return replace(change, result=replace(result, warnings=(*result.warnings, *found[:MAX_PROBLEMS])))
 
 
 def _warnings(view: ClusterView, write: Put) -> Iterator[Problem]:

@@ -45,15 +45,15 @@ class CombinedChange(MutableState):
             if isinstance(write, Put) and write.key.startswith(keys.AUDIT)
         ]
         self.writes |= made
-        known = self.view.resources.get(change.answer.id)
-        if known is not None and any(one.code == STALE_CHECK for one in change.answer.warnings):
+        known = self.view.resources.get(change.result.id)
+        if known is not None and any(one.code == STALE_CHECK for one in change.result.warnings):
             self.previous_resources.setdefault(known.record.id, known.record)
         values = ((key, write.value if isinstance(write, Put) else None) for key, write in made.items())
         if not self.owns_view:
             self.view = self.view.copy_with_writes(())
         self.view.execute(values)
 
-    def change(self, answer: ChangeResult) -> Change[ChangeResult]:
+    def change(self, result: ChangeResult) -> Change[ChangeResult]:
         """Return the combined transaction, without warnings about health checks that a later command has fixed."""
         stale = {
             one.what
@@ -61,6 +61,6 @@ class CombinedChange(MutableState):
             if (after := self.view.resources.get(before.id)) is not None
             for one in stale_check_warnings(self.view, before, after.record)
         }
-        warnings = (one for one in answer.warnings if one.code != STALE_CHECK or one.what in stale)
-        answer = replace(answer, warnings=tuple(warnings))
-        return Change(tuple(self.guards.values()), tuple(self.writes.values()), answer)
+        warnings = (one for one in result.warnings if one.code != STALE_CHECK or one.what in stale)
+        result = replace(result, warnings=tuple(warnings))
+        return Change(tuple(self.guards.values()), tuple(self.writes.values()), result)

@@ -20,7 +20,7 @@ from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import StorageKind
 from quorate.model.quorum.member_log import MemberLog
-from quorate.model.resources.node_check import NodeAnswer, NodeQuestion
+from quorate.model.resources.node_check import PreflightRequest, PreflightResult
 from quorate.model.shared_keys import KeyStatus, NodeKeys
 from quorate.ports.alerts import AlertSender
 from quorate.ports.fencing import FenceAgents
@@ -113,7 +113,7 @@ class Context(ReadContext, Protocol):
         The check does not disturb other users of the storage.
         """
 
-    async def check_node(self, question: NodeQuestion) -> NodeAnswer | None:
+    async def check_node(self, request: PreflightRequest) -> PreflightResult | None:
         """Run a resource type's preflight check for a new resource on this node. Return None on timeout."""
 
     async def control(self, resource: str, verb: str, body: Json) -> ControlAnswer:

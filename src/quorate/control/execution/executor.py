@@ -50,7 +50,7 @@ ABSENCE_PAUSE_S: Final = 0.05
 class StartedChange(LocalValue, Generic[A]):
     """A change that was committed to the store. Caches older than `revision` do not show it."""
 
-    answer: A
+    result: A
     revision: int
     existed: bool = False
     """True if the store already had this change's audit record, so that nothing was written this time."""
@@ -79,9 +79,9 @@ class PreviewOnly(Exception):
     if the command would change nothing.
     """
 
-    def __init__(self, answer: Value, changed_view: ClusterView, *, has_changes: bool) -> None:
+    def __init__(self, result: Value, changed_view: ClusterView, *, has_changes: bool) -> None:
         super().__init__("a preview")
-        self.answer = answer
+        self.result = result
         self.changed_view = changed_view
         self.has_changes = has_changes
 
@@ -129,7 +129,7 @@ async def execute(context: Context, command: Command[A], change_context: ChangeC
     Raises Refused, TemporarilyRefused or ChangeOutcomeUnknown. Raises PreviewOnly if the `ChangeContext` requests a
     preview.
     """
-    return (await start_change(context, command, change_context)).answer
+    return (await start_change(context, command, change_context)).result
 
 
 async def start_change(context: Context, command: Command[A], change_context: ChangeContext) -> StartedChange[A]:
@@ -149,7 +149,7 @@ async def execute_with_snapshot(
 
     Raises Refused, TemporarilyRefused or ChangeOutcomeUnknown.
     """
-    return (await _execute(context, read_keys, command, change_context)).answer
+    return (await _execute(context, read_keys, command, change_context)).result
 
 
 async def _execute(
@@ -170,7 +170,7 @@ async def _execute(
             await wait_for_cache(context, snapshot.position.revision)
         change = await with_types_read(change_context.types, decide)
         if change_context.preview:
-            raise PreviewOnly(change.answer, changed_view(context.view, change), has_changes=bool(change.writes))
+            raise PreviewOnly(change.result, changed_view(context.view, change), has_changes=bool(change.writes))
         if not change.writes:
             revision = context.view.position.revision
             if not is_current:
@@ -180,7 +180,7 @@ async def _execute(
                 if newest > revision:
                     await wait_for_cache(context, newest)
                     continue
-            return StartedChange(change.answer, revision)
+            return StartedChange(change.result, revision)
         change = with_previous_values(context.view, change)
         change = replace(change, guards=with_damaged_revisions(context.view, change.guards))
         committed = await _commit(context, change)
@@ -188,7 +188,7 @@ async def _execute(
         if committed.succeeded or existed:
             # Read-your-writes: the caller's next read comes from the cache.
             await wait_for_cache(context, committed.position.revision, is_required=False)
-            return StartedChange(change.answer, committed.position.revision, existed)
+            return StartedChange(change.result, committed.position.revision, existed)
         await wait_for_cache(context, committed.position.revision)
     raise TemporarilyRefused(Refused([error("too_many_collisions")]))
 

@@ -126,8 +126,8 @@ def add_missing_secret_names(
         )
         for name in secrets
     ]
-    answer = ChangeResult(id=key.rpartition("/")[2], name=renewed.name, warnings=tuple(warnings))
-    return Change((guard(key, known),), (put(key, renewed),), answer)
+    result = ChangeResult(id=key.rpartition("/")[2], name=renewed.name, warnings=tuple(warnings))
+    return Change((guard(key, known),), (put(key, renewed),), result)
 
 
 def decrypt_secrets(device: AlertReceiver | FenceDevice, keys: SecretKeys) -> dict[str, str]:

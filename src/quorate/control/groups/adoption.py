@@ -86,8 +86,8 @@ def _obstacle(view: ClusterView, spec: ResourceSpec, node: int, wall_s: float) -
     if node in policy_of(view, spec).never_primary:
         return Reason(code="never_primary", node=node, subject=spec.name)
     state = PlacementState(view, wall_s)
-    asked = replace(demands(state, group, runs=True, room=False), replicated=False)
-    return node_obstacle(view, node, wall_s) or rule_against(state, group, node, asked)
+    required = replace(demands(state, group, runs=True, room=False), replicated=False)
+    return node_obstacle(view, node, wall_s) or rule_against(state, group, node, required)
 
 
 def _is_stopped(view: ClusterView, group: str) -> bool:

@@ -71,13 +71,13 @@ def copy_resource(
                 stays_offline=True,
             )
             combined.add(change)
-            warnings += change.answer.warnings
+            warnings += change.result.warnings
             for point in one.checkpoints:
                 checkpoint_context = replace(change_context, id=str(uuid5(UUID(made[one.id]), point.path)))
                 wanted = NewCheckpoint(path=point.path, secret=point.secret)
                 added = add_checkpoint(combined.view, made[one.id], wanted, checkpoint_context)
                 combined.add(added)
-                warnings += added.answer.warnings
+                warnings += added.result.warnings
         except Refused as refused:
             problems += [problem for problem in refused.problems if problem not in problems]
             if one is not spec:

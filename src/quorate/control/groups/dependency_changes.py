@@ -17,8 +17,8 @@ from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.dependency import Expression, format_dependency, providers
 from quorate.model.resources.workload import ResourceSpec, shown_state
 from quorate.schema.dependencies import (
-    DependencyAnswer,
     DependencyRequest,
+    DependencyResponse,
     DependencyView,
     GroupDependencies,
     ImpactView,
@@ -52,16 +52,16 @@ def remove_dependency(
     return change_resource(view, spec.id, ResourceChange(depends_on=format_dependency(left)), change_context)
 
 
-def can_depend(view: ClusterView, name: str, on: str, change_context: ChangeContext) -> DependencyAnswer:
+def can_depend(view: ClusterView, name: str, on: str, change_context: ChangeContext) -> DependencyResponse:
     """Check whether a dependency could be added now, without adding it. Raises Refused if a name is unknown."""
     spec, other = _both(view, name, on)
     try:
         add_dependency(view, spec.id, DependencyRequest(on=other.id), change_context)
     except Refused as refused:
-        return DependencyAnswer(
+        return DependencyResponse(
             resource=view.resource_name(spec), on=other.name, possible=False, problems=refused.problems
         )
-    return DependencyAnswer(resource=view.resource_name(spec), on=other.name, possible=True)
+    return DependencyResponse(resource=view.resource_name(spec), on=other.name, possible=True)
 
 
 def show_dependencies(context: ReadContext, name: str) -> DependencyView:

@@ -33,7 +33,7 @@ from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import working_nodes
 from quorate.core.failover.failed_check import would_leave
-from quorate.core.failover.replica_answers import replica_answers
+from quorate.core.failover.replica_answers import replica_reports
 from quorate.core.fencing.required_proof import missing_proof, missing_proofs_for_loss
 from quorate.core.placement.choose import choose, placement_violation
 from quorate.core.placement.filters import BY_RULE, INSTANCE_CODES, demands, rule_against
@@ -85,7 +85,7 @@ def create_group(view: ClusterView, request: NewGroup, change_context: ChangeCon
     change = Change(
         guards=(guard(keys.SPEC_GROUP + spec.id, None), guard(name_key, None)),
         writes=(put(keys.SPEC_GROUP + spec.id, spec), Put(name_key, spec.id.encode())),
-        answer=ChangeResult(id=spec.id, name=spec.name, warnings=placement_warnings(view, spec)),
+        result=ChangeResult(id=spec.id, name=spec.name, warnings=placement_warnings(view, spec)),
     )
     return audited(change, change_context, "create", "group")
 
@@ -114,7 +114,7 @@ def change_group(
     change = Change(
         guards=(guard_group(view, spec.id), *_owner_guards(view, spec.id)),
         writes=(put(keys.SPEC_GROUP + spec.id, changed),),
-        answer=ChangeResult(id=spec.id, name=spec.name, warnings=warnings),
+        result=ChangeResult(id=spec.id, name=spec.name, warnings=warnings),
     )
     detail = ", ".join(f"{n}={v}" for n, v in sorted(values.items()))
     return audited(change, change_context, "set", "group", detail)
@@ -354,7 +354,7 @@ def _accepted_loss(
     """
     known = view.assignments.get(spec.id)
     choosing = known is not None and known.record.phase == "choose"
-    found = replica_answers(view, known.record) if known is not None and choosing else None
+    found = replica_reports(view, known.record) if known is not None and choosing else None
     if known is None or found is None or not found.missing:
         problems.append(error("no_loss_to_accept", where="group", group=spec.name))
         return None

@@ -94,7 +94,7 @@ def move_group(
         detail=detail,
     )
     warnings = tuple(_database_warnings(view, spec, move.to, change_context))
-    return replace(change, answer=replace(change.answer, warnings=warnings))
+    return replace(change, result=replace(change.result, warnings=warnings))
 
 
 def _database_warnings(

@@ -78,7 +78,7 @@ def _request(
     verb = "rebuild-replica" if rebuilds else "restart-replica"
     detail = f"on {node.name}"
     change = change_group_intent(view, group, wanted, change_context, verb, operation=stored.id, detail=detail)
-    return replace(change, answer=replace(change.answer, warnings=tuple(problems)))
+    return replace(change, result=replace(change.result, warnings=tuple(problems)))
 
 
 def _described(view: ClusterView, group: str, node: int) -> DescribedReplica | None:

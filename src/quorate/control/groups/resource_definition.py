@@ -35,7 +35,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.health_check import stale_check_warnings
 from quorate.core.membership.versions import level_problems
 from quorate.core.reasons import node_name
-from quorate.core.timing_advice import open_lease_question
+from quorate.core.timing_advice import lease_choice_warnings
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import (
@@ -182,7 +182,7 @@ def create_resource(
     if in_use := _in_use_problems(view, manifest, spec) + new_disk_problems(view, types, spec):
         raise Refused([*problems, *in_use])
     problems += _shared_value_problems(view, manifest, spec, spec.properties if stays_offline else {})
-    problems += durability_problems(view, manifest, None, spec) + open_lease_question(view, spec)
+    problems += durability_problems(view, manifest, None, spec) + lease_choice_warnings(view, spec)
     if has_errors(problems):
         raise Refused(problems)
     change = Change(
@@ -191,7 +191,7 @@ def create_resource(
             put(keys.SPEC_RESOURCE + spec.id, spec),
             put(keys.SPEC_GROUP + group.id, group),
         ),
-        answer=ChangeResult(id=spec.id, name=view.resource_name(spec), warnings=tuple(problems)),
+        result=ChangeResult(id=spec.id, name=view.resource_name(spec), warnings=tuple(problems)),
     )
     if registered := view.registered_types.get(spec.type):  # prevents a concurrent removal or replacement of the type
         key = keys.SPEC_TYPE + spec.type
@@ -431,9 +431,9 @@ def _read_common(
     """
     values, problems = read_common(RESOURCE, given, "common")
     defaults = type_defaults(manifest) if manifest else {}
-    asked = {d.name for name, value in given.items() if value is None and (d := find_common(RESOURCE_PROPERTIES, name))}
+    reset = {d.name for name, value in given.items() if value is None and (d := find_common(RESOURCE_PROPERTIES, name))}
     for name, value in defaults.items():
-        if name in asked or (name.endswith("_poll_interval_ms") and values.get(name) == NEVER_MS):
+        if name in reset or (name.endswith("_poll_interval_ms") and values.get(name) == NEVER_MS):
             values[name] = value
     return values, problems
 

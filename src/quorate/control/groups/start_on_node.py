@@ -52,11 +52,11 @@ def group_online_at(
         problems += [problem for problem in refused.problems if problem not in problems]
     if online is None or move is None or problems:
         raise Refused(problems)
-    if not move.answer.changed:
+    if not move.result.changed:
         return online
     combined = CombinedChange(view)
     combined.add(online)
     combined.add(
         move_group(combined.view, spec.id, MoveRequest(to=target.name), change_context, ignore_locked=ignore_locked)
     )
-    return audited(combined.change(move.answer), change_context, "online", "group", f"on {target.name}")
+    return audited(combined.change(move.result), change_context, "online", "group", f"on {target.name}")

@@ -8,7 +8,7 @@ from quorate.control.groups.resource_definition import merged_properties
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model.problems import Problem, error, has_errors, warning
-from quorate.model.resources.node_check import VALUES_WORK, NodeAnswer
+from quorate.model.resources.node_check import VALUES_WORK, PreflightResult
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest, check_properties, complete_properties, read_properties
 from quorate.model.resources.workload import ResourceSpec
@@ -29,15 +29,15 @@ def tried_values(
 
 
 def value_problems(
-    view: ClusterView, manifest: Manifest, answers: Mapping[int, NodeAnswer | None], *, is_new: bool
+    view: ClusterView, manifest: Manifest, responses: Mapping[int, PreflightResult | None], *, is_new: bool
 ) -> list[Problem]:
     """Return an error for each reason that nodes reported, and a problem for nodes that did not respond (None).
 
     A new resource needs no responses, because its first start reveals every fault.
     """
     nodes_by_reason = dict[str, list[str]]()
-    for node, answer in answers.items():
-        for check in answer.checks if answer is not None else ():
+    for node, response in responses.items():
+        for check in response.checks if response is not None else ():
             if check.code == VALUES_WORK and not check.passed:
                 nodes_by_reason.setdefault(check.reason, []).append(node_name(view, node))
     name, override = manifest.display_name, "--ignore-agent"
@@ -45,7 +45,7 @@ def value_problems(
         error("nodes_refuse_values", where="properties", override=override, type=name, nodes=listed(nodes), reason=why)
         for why, nodes in nodes_by_reason.items()
     ]
-    silent = [] if is_new else [node for node, answer in answers.items() if answer is None]
+    silent = [] if is_new else [node for node, answer in responses.items() if answer is None]
     if slow := [node_name(view, node) for node in silent if node in view.authority.up()]:
         problems.append(error("values_tried_too_slowly", where="properties", override=override, nodes=listed(slow)))
     if down := [node_name(view, node) for node in silent if node not in view.authority.up()]:

@@ -43,7 +43,7 @@ def change_resource_spec(
     return Change(
         guards=(guard_group(view, group.id), guard(key, view.resources[changed.id])),
         writes=(put(key, changed), put(keys.SPEC_GROUP + group.id, group), *writes),
-        answer=ChangeResult(id=changed.id, name=view.resource_name(changed), warnings=warnings),
+        result=ChangeResult(id=changed.id, name=view.resource_name(changed), warnings=warnings),
     )
 
 
@@ -79,7 +79,7 @@ def change_group_intent(
     change = Change(
         guards=(guard_group(view, group), guard_intent(view, group), *other_guards),
         writes=(put(keys.INTENT_GROUP + stored_id(group), intent),),
-        answer=ChangeResult(id=about.id, name=name, operation=operation, left=left),
+        result=ChangeResult(id=about.id, name=name, operation=operation, left=left),
     )
     return audited(change, change_context, verb, kind, detail)
 
@@ -100,7 +100,7 @@ def change_node_intent(
     change = Change(
         guards=(guard_node_intent(view, node.node), *guards),
         writes=(put(f"{keys.INTENT_NODE}{node.node}", intent),),
-        answer=ChangeResult(id=str(node.node), name=node.name, operation=operation, warnings=warnings),
+        result=ChangeResult(id=str(node.node), name=node.name, operation=operation, warnings=warnings),
     )
     return audited(change, change_context, verb, "node", detail)
 

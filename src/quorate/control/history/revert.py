@@ -96,7 +96,7 @@ def _apply_step(
     try:
         change = step(combined.view, change_context)
         combined.add(change)
-        warnings += change.answer.warnings
+        warnings += change.result.warnings
     except Refused as refused:
         found += refused.problems
 

@@ -95,7 +95,7 @@ def set_properties(
             refusals += 1
             problems += [_placed(problem, one) for problem in refused.problems]
         else:
-            warnings += [_placed(problem, one) for problem in change.answer.warnings]
+            warnings += [_placed(problem, one) for problem in change.result.warnings]
             combined.add(change)
     if problems:
         raise Refused(list(dict.fromkeys(problems)))

@@ -18,15 +18,17 @@ from quorate.ports.secret_keys import CannotOpen
 from quorate.runtime.threads import in_thread
 
 
-def record_request(view: ClusterView, name: str, asked: int, change_context: ChangeContext) -> Change[ChangeResult]:
-    """Write the request's audit record, so that a node without quorum cannot fence. `asked` is the acting node."""
+def record_request(
+    view: ClusterView, name: str, acting_node: int, change_context: ChangeContext
+) -> Change[ChangeResult]:
+    """Write the request's audit record, so that a node without quorum cannot fence. `acting_node` is the acting node."""
     node = require(find_node, view, name)
     problems = [] if levels_of(view, node.node) else [error("fence_without_device", where="node", node=node.name)]
-    problems += [error("fence_of_own_node", where="node", node=node.name)] if node.node == asked else []
+    problems += [error("fence_of_own_node", where="node", node=node.name)] if node.node == acting_node else []
     if problems:
         raise Refused(problems)
-    answer = ChangeResult(id=str(node.node), name=node.name)
-    return audited(Change(guards=(), writes=(), answer=answer), change_context, "fence", "node")
+    result = ChangeResult(id=str(node.node), name=node.name)
+    return audited(Change(guards=(), writes=(), result=result), change_context, "fence", "node")
 
 
 async def call_devices(context: Context, node: NodeSpec) -> tuple[Problem, ...]:
@@ -48,5 +50,5 @@ async def _failure_of(context: Context, device: FenceDevice, node: NodeSpec, act
     except CannotOpen as problem:
         return str(problem)
     inputs = agent_inputs(device, secrets, node.node, node.name, action)
-    answer = await context.agents.call(device.agent, inputs, float(device.timeout_s))
-    return "" if answer.status == 0 else answer.words or f"exit status {answer.status}"
+    result = await context.agents.call(device.agent, inputs, float(device.timeout_s))
+    return "" if result.status == 0 else result.words or f"exit status {result.status}"

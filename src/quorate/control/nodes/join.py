@@ -192,7 +192,7 @@ def _enrolment(
             put(node_key, node),
             Put(name_key, str(node.node).encode()),
         ),
-        answer=_enrolled(view, updated_cluster, node),
+        result=_enrolled(view, updated_cluster, node),
     )
     return with_audit_record(
         change, change_context, verb="join", kind="node", object_id=str(node.node), object_name=node.name,

@@ -49,7 +49,7 @@ def enrol_witness(
         raise Refused([error("cluster_not_formed")])
     cluster = view.cluster.record
     token, record = check_token(view, token, "witness", key_hash)
-    answer = WitnessedCluster(
+    result = WitnessedCluster(
         cluster_id=cluster.id,
         cluster_name=cluster.name,
         profile=cluster.profile,
@@ -59,7 +59,7 @@ def enrol_witness(
     if record.used_by:
         if previous is None or not _gets_keys(view, previous.record):
             raise Refused([error("token_of_former_witness", where="token")])
-        return no_change(answer)
+        return no_change(result)
     author = author_guards(view, record, change_context.at_s)
     problems = name_problems(request.name, "name", host=True) + _address_problems(view, request)
     problems += time_problems(record, request.time_s, change_context.at_s)
@@ -92,7 +92,7 @@ def enrol_witness(
     change = Change(
         (Unchanged(token.key, token.mod_revision), guard(key, previous), *author),
         (put(token.key, used), put(key, enrolled), *map(delete, replaced)),
-        answer,
+        result,
     )
     where = enrolled.endpoint
     return with_audit_record(

@@ -177,7 +177,7 @@ def _stop(view: ClusterView, node: NodeSpec, change_context: ChangeContext, *, r
     return change_node_intent(view, node, wanted, change_context, verb, warnings=warnings)
 
 
-def answer_unrecorded_stop(view: ClusterView, node: int, problems: tuple[Problem, ...]) -> ChangeResponse:
+def unrecorded_stop_response(view: ClusterView, node: int, problems: tuple[Problem, ...]) -> ChangeResponse:
     """Build the response to a node stop that cannot be recorded, but happens anyway.
 
     Raises Refused if the problems forbid the stop itself.

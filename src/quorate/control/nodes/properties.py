@@ -59,7 +59,7 @@ def change_node(
             guard(keys.SPEC_FAULT_DOMAINS, view.fault_domains),
         ),
         writes=(put(key, changed),),
-        answer=replace(done, warnings=tuple(found)),
+        result=replace(done, warnings=tuple(found)),
     )
     detail = ", ".join(f"{name}={value}" for name, value in sorted(values.items()))
     return audited(change, change_context, "set", "node", detail)

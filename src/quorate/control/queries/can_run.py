@@ -22,11 +22,11 @@ from quorate.model.base import LocalValue
 from quorate.model.messages.message import with_kind
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused
-from quorate.model.resources.node_check import PATH_SAFE, NodeAnswer, NodeCheck, NodeQuestion
+from quorate.model.resources.node_check import PATH_SAFE, NodeCheck, PreflightRequest, PreflightResult
 from quorate.model.resources.properties import PropertyForm
 from quorate.model.resources.resource_type import Manifest, ResourceClass, complete_properties, read_properties
 from quorate.model.shown_text import listed
-from quorate.schema.can_run import CanRunAnswer, CanRunRequest, CheckView
+from quorate.schema.can_run import CanRunRequest, CanRunResponse, CheckView
 
 MAX_NAMED_NODES: Final = 5
 """The maximum number of nodes that are named in a sentence."""
@@ -39,7 +39,7 @@ NEGATIONS: Final = {
 }
 
 
-def question_about(context: Context, request: CanRunRequest) -> tuple[NodeQuestion, tuple[NodeSpec, ...]]:
+def build_preflight(context: Context, request: CanRunRequest) -> tuple[PreflightRequest, tuple[NodeSpec, ...]]:
     """Build the preflight request, and return it with the possible owners that are up. Raises Refused.
 
     The request contains no secrets, because no check needs them.
@@ -54,33 +54,38 @@ def question_about(context: Context, request: CanRunRequest) -> tuple[NodeQuesti
         raise Refused(problems)
     properties = complete_properties(manifest, read_properties(manifest, given))
     up = view.authority.up()
-    asked = tuple(view.nodes[node].record for node in sorted(owners) if node in up)
-    return NodeQuestion(type=manifest.name, name=request.name, properties=properties), asked
+    targets = tuple(view.nodes[node].record for node in sorted(owners) if node in up)
+    return PreflightRequest(type=manifest.name, name=request.name, properties=properties), targets
 
 
 def show_checks(
-    context: Context, request: CanRunRequest, question: NodeQuestion, answers: Mapping[int, NodeAnswer | None]
-) -> CanRunAnswer:
+    context: Context,
+    request: CanRunRequest,
+    preflight: PreflightRequest,
+    responses: Mapping[int, PreflightResult | None],
+) -> CanRunResponse:
     """Merge the nodes' responses into one result per check. None stands for a node that did not respond."""
     view = context.view
-    silent = tuple(node_name(view, node) for node, answer in answers.items() if answer is None)
-    heard = {node_name(view, node): answer for node, answer in answers.items() if answer is not None}
-    asked = _Asked(len(heard), "possible owner" if request.possible_owners else "node", has_silent=bool(silent))
+    silent = tuple(node_name(view, node) for node, response in responses.items() if response is None)
+    heard = {node_name(view, node): answer for node, answer in responses.items() if answer is not None}
+    responders = _Responders(
+        len(heard), "possible owner" if request.possible_owners else "node", has_silent=bool(silent)
+    )
     found = dict[tuple[str, str], dict[str, NodeCheck]]()
     for node, answer in heard.items():
         for check in answer.checks:
             found.setdefault((check.property, check.code), {})[node] = check
     if not found or any(answer.unusable for answer in heard.values()):
-        found = {("type", "type_usable"): _type_checks(question.type, heard), **found}
-    checks = [_view(results, asked) for results in found.values() if results]
-    manifest = context.types.find(question.type)
-    for taken in _taken_addresses(context, manifest, question) if manifest is not None else ():
+        found = {("type", "type_usable"): _type_checks(preflight.type, heard), **found}
+    checks = [_view(results, responders) for results in found.values() if results]
+    manifest = context.types.find(preflight.type)
+    for taken in _taken_addresses(context, manifest, preflight) if manifest is not None else ():
         # The cluster can name the owner. The nodes could at best name a MAC address.
         checks = [one for one in checks if not (one.is_shared and one.property == taken.property)] + [taken]
-    return CanRunAnswer(as_of=as_of(context), checks=tuple(checks), silent=silent)
+    return CanRunResponse(as_of=as_of(context), checks=tuple(checks), silent=silent)
 
 
-class _Asked(LocalValue):
+class _Responders(LocalValue):
     """The nodes that have responded, for use in sentences."""
 
     count: int
@@ -96,17 +101,17 @@ class _Asked(LocalValue):
         return f"{self.noun}s that {'have responded' if self.has_silent else 'are up'}"
 
 
-def _type_checks(type_name: str, heard: Mapping[str, NodeAnswer]) -> dict[str, NodeCheck]:
+def _type_checks(type_name: str, heard: Mapping[str, PreflightResult]) -> dict[str, NodeCheck]:
     words = f"the resource type {type_name} can be used"
     return {
         node: NodeCheck(
-            code="type_usable", property="type", words=words, passed=not answer.unusable, reason=answer.unusable
+            code="type_usable", property="type", words=words, passed=not response.unusable, reason=response.unusable
         )
-        for node, answer in heard.items()
+        for node, response in heard.items()
     }
 
 
-def _view(results: Mapping[str, NodeCheck], asked: _Asked) -> CheckView:
+def _view(results: Mapping[str, NodeCheck], responders: _Responders) -> CheckView:
     """Return the results of one check on several nodes."""
     first = next(iter(results.values()))
     failed = {node: check.reason for node, check in results.items() if not check.passed}
@@ -127,10 +132,12 @@ def _view(results: Mapping[str, NodeCheck], asked: _Asked) -> CheckView:
         if first.if_different and not failed:
             what, failed, passed = f"{what}; {first.if_different}", dict.fromkeys(results, ""), ()
     elif passed:
-        what = f"{first.words} {_places(passed, failed, asked)}"
+        what = f"{first.words} {_places(passed, failed, responders)}"
     else:
         reasons = "; ".join(dict.fromkeys(filter(None, failed.values())))
-        what = _negated(first.words, f"any {asked.one}", f"every {asked.one}") + (f" ({reasons})" if reasons else "")
+        what = _negated(first.words, f"any {responders.one}", f"every {responders.one}") + (
+            f" ({reasons})" if reasons else ""
+        )
     return CheckView(
         code=first.code,
         property=first.property,
@@ -150,23 +157,25 @@ def _negated(words: str, not_on: str, fails_on: str) -> str:
     return f'the check "{words}" fails on {fails_on}'
 
 
-def _places(passed: Sequence[str], failed: Mapping[str, str], asked: _Asked) -> str:
+def _places(passed: Sequence[str], failed: Mapping[str, str], responders: _Responders) -> str:
     """Return where a check has passed, as the end of a sentence."""
-    if len(passed) == asked.count:
-        return f"on all {asked.count} {asked.many}" if asked.count > 1 else f"on the only {asked.one}"
-    where = f"on {len(passed)} of the {asked.count} {asked.many}"
+    if len(passed) == responders.count:
+        return (
+            f"on all {responders.count} {responders.many}" if responders.count > 1 else f"on the only {responders.one}"
+        )
+    where = f"on {len(passed)} of the {responders.count} {responders.many}"
     named = [f"{node} ({reason})" if reason else node for node, reason in failed.items()]
     if len(named) > MAX_NAMED_NODES:
         named = [*named[:MAX_NAMED_NODES], f"{len(named) - MAX_NAMED_NODES} more"]
     return f"{where}, not on {listed(named)}" if named else where
 
 
-def _taken_addresses(context: Context, manifest: Manifest, question: NodeQuestion) -> list[CheckView]:
+def _taken_addresses(context: Context, manifest: Manifest, preflight: PreflightRequest) -> list[CheckView]:
     """Return a result for each address of the new resource that the cluster already uses."""
     if manifest.resource_class is not ResourceClass.NETWORK:
         return []  # the type only refers to addresses, and does not configure them
     names = [one.name for one in manifest.properties if one.form is PropertyForm.IP_ADDRESS]
-    given = {name: ipaddress.ip_address(str(value)) for name in names if (value := question.properties[name])}
+    given = {name: ipaddress.ip_address(str(value)) for name in names if (value := preflight.properties[name])}
     return [
         CheckView(
             code="address_in_cluster",

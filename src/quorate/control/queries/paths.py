@@ -41,10 +41,10 @@ def path_matrix(context: Context, reported: Iterable[NodePaths]) -> PathMatrix:
     `reported` contains the responses of other nodes. The paths of nodes that did not respond come from the store.
     """
     view = context.view
-    answers = {one.node: one for one in (node_paths(context), *reported)}
-    paths = [path for one in answers.values() for path in one.paths]
+    responses = {one.node: one for one in (node_paths(context), *reported)}
+    paths = [path for one in responses.values() for path in one.paths]
     for node in others_up(context):
-        if node.node not in answers:
+        if node.node not in responses:
             paths += _recorded_paths(view, node.node)
     up = {node_name(view, node): node for node in view.authority.up()}
     shown = sorted((p for p in paths if p.sender in up), key=lambda p: (p.network, up.get(p.hearer, 0), up[p.sender]))

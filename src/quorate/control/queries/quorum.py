@@ -29,7 +29,7 @@ from quorate.core.reasons import node_name
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER, ForcedQuorum
 from quorate.model.shown_text import listed
-from quorate.schema.quorum import LossAnswer, QuorumView, VoterView
+from quorate.schema.quorum import LossResponse, QuorumView, VoterView
 
 QUORUM_TYPES: Final = {"node_majority": 1, "node_and_disk_majority": 3, "disk_only": 3, "light_witness": 2}
 """The numbers that WSFC uses for the quorum models (QU-31)."""
@@ -158,7 +158,7 @@ def _light_pair(view: ClusterView) -> list[str]:
     return [f"If one node is lost, the other node continues alone. {first}"]
 
 
-def would_hold(context: Context, without: tuple[str, ...]) -> LossAnswer:
+def would_hold(context: Context, without: tuple[str, ...]) -> LossResponse:
     """Check whether the cluster would keep its quorum without these voters. Nothing is changed (QU-15).
 
     Raises Refused if a name is unknown.
@@ -175,4 +175,4 @@ def would_hold(context: Context, without: tuple[str, ...]) -> LossAnswer:
     if problems:
         raise Refused(problems)
     holds = keeps_quorum_without(view, lost)
-    return LossAnswer(without=without, answer=0 if holds else 1, quorum="kept" if holds else "lost")
+    return LossResponse(without=without, answer=0 if holds else 1, quorum="kept" if holds else "lost")

@@ -108,18 +108,18 @@ def remedy_by_force(forcing: Forcing, nodes: Iterable[NodeSpec]) -> str:
 
 
 def silence_problem(
-    age_s: float, *, lease_over: bool, has_answered: bool = True, remedy: str = UNKNOWN
+    age_s: float, *, lease_over: bool, has_responded: bool = True, remedy: str = UNKNOWN
 ) -> Problem | None:
     """Return the problem that the store has been unreachable for `age_s` seconds, or None if this time is short.
 
-    `has_answered` is False if the store has not responded since this node started. Then even a short time is a problem.
+    `has_responded` is False if the store has not responded since this node started. Then even a short time is a problem.
     """
-    if has_answered and age_s < SILENT_S:
+    if has_responded and age_s < SILENT_S:
         return None
     age = f"{age_s:.0f}"
-    if has_answered and lease_over:
+    if has_responded and lease_over:
         return error("database_silent_and_lease_over", where="store", age=age, steps=remedy)
-    if has_answered:
+    if has_responded:
         return error("database_silent", where="store", age=age, steps=remedy)
     if lease_over:
         return error("database_unread_and_no_lease", where="store", age=age, steps=remedy)

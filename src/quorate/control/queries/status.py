@@ -78,8 +78,8 @@ from quorate.core.quorum.outlook import quorum_status, storage_problem, storage_
 from quorate.core.reasons import node_name
 from quorate.core.timing_advice import (
     lease_advice,
+    lease_choice_warnings,
     lease_choices,
-    open_lease_question,
     slowest_timings,
     takeover_bound_s,
 )
@@ -193,7 +193,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += certificate_problems(view, context.wall_time_s())
     found += user_problems(view, context.wall_time_s())
     found += path_problems(view, is_outdated=context.cache_age_s() >= SILENT_S)
-    found += open_lease_question(view)
+    found += lease_choice_warnings(view)
     found += _network_problems(view)
     for key, why in sorted((view.damaged | view.authority.damaged).items()):
         found.append(error("record_damaged", where=key, record=key, why=why))

@@ -18,20 +18,20 @@ from quorate.schema.validation import MachineFacts, MeasuredPath, ValidationRepo
 
 def validation_report(
     context: ReadContext,
-    answers: Mapping[str, MachineFacts | None],
+    responses: Mapping[str, MachineFacts | None],
     clocks_s: Mapping[str, float],
     paths: Iterable[PathView],
     at: str,
 ) -> ValidationReport:
     """Build the validation report of a running cluster. Raises Refused if this node has not read the store yet.
 
-    `answers` has the machine facts of each node that was queried, or None if it did not respond. `clocks_s` says how
+    `responses` has the machine facts of each node that was queried, or None if it did not respond. `clocks_s` says how
     many seconds each node's clock is ahead of this node's.
     """
     status = cluster_status(context)
     measured = Measurements(
-        machines={name: facts for name, facts in answers.items() if facts is not None},
-        silent={node.name: "no response" for node in status.nodes if answers.get(node.name) is None},
+        machines={name: facts for name, facts in responses.items() if facts is not None},
+        silent={node.name: "no response" for node in status.nodes if responses.get(node.name) is None},
         clocks_s=clocks_s,
         paths=tuple(_measured_path(path) for path in paths if path.measured and path.heard),
         cluster=status.name,

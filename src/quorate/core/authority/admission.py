@@ -13,7 +13,7 @@ from __future__ import annotations
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.messages import Peer, Unsettled
-from quorate.core.authority.step_context import Answered, Outcome, StepContext, put_member
+from quorate.core.authority.step_context import Outcome, Responded, StepContext, put_member
 from quorate.model import keys
 from quorate.model.base import MutableState
 from quorate.model.membership import JoinRequest, MemberRecord
@@ -37,7 +37,7 @@ class Admissions:
     def __init__(self) -> None:
         self.candidates: dict[Peer, Candidate] = {}
 
-    def asked(self) -> tuple[Peer, ...]:
+    def peers(self) -> tuple[Peer, ...]:
         """Return the candidates that get our heartbeats and are asked to acknowledge them."""
         return tuple(self.candidates)
 
@@ -96,8 +96,8 @@ class Admissions:
 
     def _advance(self, candidate: Candidate, known: Versioned[JoinRequest], context: StepContext) -> None:
         heard = context.heard(candidate.peer)
-        answers = heard is not None and heard.acknowledged and not heard.silent
-        if not answers:
+        responds = heard is not None and heard.acknowledged and not heard.silent
+        if not responds:
             if candidate.unsettled is not None:
                 self._withdraw(candidate, known, context)
             else:
@@ -146,11 +146,11 @@ class Admissions:
         ):
             context.note(8, "consume join request", node)
 
-    def answered(self, node: int, outcome: Outcome) -> None:
+    def handle_outcome(self, node: int, outcome: Outcome) -> None:
         """Process the outcome of the admission of `node`, or of its withdrawal."""
         for candidate in self.candidates.values():
             if candidate.peer.node != node:
                 continue
-            if isinstance(outcome, Answered) and isinstance(outcome.result, Committed):
+            if isinstance(outcome, Responded) and isinstance(outcome.result, Committed):
                 candidate.unsettled = None
                 candidate.counting, candidate.order_serial = False, 0

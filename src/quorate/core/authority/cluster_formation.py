@@ -15,8 +15,8 @@ from quorate.core.authority.failure_detection import QUIET_AFTER_CLEARING_WAITS
 from quorate.core.authority.forced_epoch import on_older_timeline
 from quorate.core.authority.messages import Peer, Unsettled
 from quorate.core.authority.step_context import (
-    Answered,
     Outcome,
+    Responded,
     StepContext,
     attestation_of,
     peer_of,
@@ -271,7 +271,7 @@ class Formation:
                 "forming", peer_of(old.record), view.epoch, keys.member(old.record.node), old.revision
             )
 
-    def answered(
+    def handle_outcome(
         self,
         purpose: purposes.SuspectBeforeForming | purposes.Form | purposes.SettleForming,
         outcome: Outcome,
@@ -283,7 +283,7 @@ class Formation:
         renew its lease by reading its record (rule 5).
         """
         match outcome:
-            case Answered(result=Committed() as result) if isinstance(purpose, purposes.SuspectBeforeForming):
+            case Responded(result=Committed() as result) if isinstance(purpose, purposes.SuspectBeforeForming):
                 if (
                     result.succeeded
                     and self._suspected is not None
@@ -291,7 +291,7 @@ class Formation:
                 ):
                     self._wait_began_at = now
                     self._written_revision = self._adopting or result.position.revision
-            case Answered():
+            case Responded():
                 self.unsettled = None
             case _:
                 pass

@@ -63,7 +63,7 @@ def compose(context: StepContext, duties: Duties, *, serial: int, up: bool, lead
         epoch=epoch,
         coordinator=coordinator,
         acknowledge=acknowledge,
-        admitting=duties.admissions.asked() if leads else (),
+        admitting=duties.admissions.peers() if leads else (),
         required=required,
         votes_block=leads and block,
         watched=watched,

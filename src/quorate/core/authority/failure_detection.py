@@ -16,8 +16,8 @@ from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.messages import Peer, Unsettled
 from quorate.core.authority.step_context import (
-    Answered,
     Outcome,
+    Responded,
     StepContext,
     attestation_of,
     peer_of,
@@ -371,7 +371,7 @@ class Suspicions:
 
     # ---------------------------------------------------------------- responses
 
-    def answered(
+    def handle_outcome(
         self,
         purpose: purposes.Suspect | purposes.DeclareDown | purposes.SettleDeclaration,
         outcome: Outcome,
@@ -382,7 +382,7 @@ class Suspicions:
             if suspicion.peer.node != purpose.node:
                 continue
             match outcome:
-                case Answered(result=Committed() as result):
+                case Responded(result=Committed() as result):
                     if isinstance(purpose, purposes.Suspect):
                         if result.succeeded:
                             self._recorded(suspicion, result, now)

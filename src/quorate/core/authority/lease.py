@@ -393,27 +393,27 @@ class Lease:
             return None
         return Acknowledgement(heartbeat.sender, Peer(self.node, self.order.incarnation), heartbeat.epoch, sent_at)
 
-    def acknowledged(self, answer: Acknowledgement, now: float) -> tuple[Effect, ...]:
+    def acknowledged(self, ack: Acknowledgement, now: float) -> tuple[Effect, ...]:
         """Renew the lease, because a peer acknowledged one of our heartbeats.
 
         The lease counts from when the heartbeat was sent, so a delayed acknowledgement gains no time (rules 1 and 2).
         """
         order = self.order
         if (
-            answer.to != Peer(self.node, order.incarnation)
-            or answer.epoch != order.epoch
-            or answer.sent_at > now
+            ack.to != Peer(self.node, order.incarnation)
+            or ack.epoch != order.epoch
+            or ack.sent_at > now
             or self.revoked
         ):
             return ()
         if order.coordinator == self.node:
-            known = self._acknowledged_at.get(answer.sender, 0.0)
-            self._acknowledged_at[answer.sender] = max(known, answer.sent_at)
+            known = self._acknowledged_at.get(ack.sender, 0.0)
+            self._acknowledged_at[ack.sender] = max(known, ack.sent_at)
             if known <= self._all_acknowledged_at:
                 self._calculated_for = None
             return self._renew_as_coordinator(now)
-        if answer.sender.node == order.coordinator and order.up:
-            return self._extend(answer.sent_at + self.times.lease_s, now)
+        if ack.sender.node == order.coordinator and order.up:
+            return self._extend(ack.sent_at + self.times.lease_s, now)
         return ()
 
     def all_ended(self, incarnation: str, now: float) -> tuple[Effect, ...]:

@@ -10,10 +10,10 @@ from __future__ import annotations
 from quorate.core.authority import purposes
 from quorate.core.authority.messages import Order
 from quorate.core.authority.step_context import (
-    Answered,
     CommitRequest,
     Outcome,
     Request,
+    Responded,
     StepContext,
     put_member,
     times_of,
@@ -70,10 +70,10 @@ class LeaseChange:
         guards = (Unchanged(keys.member(context.node), me.revision),)
         return context.commit(purposes.RecordLeaseTimes(), guards, (put_member(with_times(me.record, times)),))
 
-    def answered(self, request: Request, outcome: Outcome, incarnation: str) -> None:
+    def handle_outcome(self, request: Request, outcome: Outcome, incarnation: str) -> None:
         """Use the times that the store has confirmed. No earlier write of this node can commit any more."""
         match request, outcome:
-            case CommitRequest(writes=(Put(value=value),)), Answered(result=Committed(succeeded=True)):
+            case CommitRequest(writes=(Put(value=value),)), Responded(result=Committed(succeeded=True)):
                 written = decode(value, MemberRecord)
                 if written.incarnation == incarnation:
                     self.in_use = times_of(written, self.in_use)

@@ -2,7 +2,7 @@
 
 `step` is level-triggered: it acts on the current view (from the store) and report (from the sentinel), not on the last
 event. Each step asks for at most one store request per purpose, and builds the complete order for the sentinel.
-`answered` processes the outcomes of the requests. `Membership` also decides when the other modules of this package run.
+`handle_outcome` processes the outcomes of the requests. `Membership` also decides when the other modules of this package run.
 """
 
 from __future__ import annotations
@@ -24,10 +24,10 @@ from quorate.core.authority.messages import Order, Peer, Renewal, Report
 from quorate.core.authority.patience import Patience
 from quorate.core.authority.renewal import adopt, proof, renew
 from quorate.core.authority.step_context import (
-    Answered,
     Note,
     Outcome,
     Request,
+    Responded,
     StepContext,
     peer_of,
     put_member,
@@ -393,26 +393,26 @@ class Membership:
 
     # ---------------------------------------------------------------- responses
 
-    def answered(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
+    def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
         """Process the outcome of a store request. Return the lease renewal that the response proves, or None."""
         purpose = request.purpose
         assert isinstance(purpose, purposes.MembershipPurpose)
-        if isinstance(outcome, Answered):
+        if isinstance(outcome, Responded):
             adopt(request, outcome.result, view)
         match purpose:
             case purposes.Suspect() | purposes.DeclareDown() | purposes.SettleDeclaration():
-                self._duties.suspicions.answered(purpose, outcome, now)
+                self._duties.suspicions.handle_outcome(purpose, outcome, now)
             case purposes.Admit() | purposes.WithdrawAdmission():
-                self._duties.admissions.answered(purpose.node, outcome)
+                self._duties.admissions.handle_outcome(purpose.node, outcome)
             case purposes.SuspectBeforeForming() | purposes.Form() | purposes.SettleForming():
-                self._duties.formation.answered(purpose, outcome, now)
+                self._duties.formation.handle_outcome(purpose, outcome, now)
             case purposes.RenewLease() | purposes.ClearSuspicion():
-                if isinstance(outcome, Answered):
+                if isinstance(outcome, Responded):
                     renewal = proof(self.node, self.incarnation, request, outcome)
                     self._proved_at = now if renewal is not None else self._proved_at
                     return renewal
             case purposes.RecordLeaseTimes():
-                self._lease_change.answered(request, outcome, self.incarnation)
+                self._lease_change.handle_outcome(request, outcome, self.incarnation)
             case purposes.Join() | purposes.WriteOwnEnd() | purposes.TakeOver():
                 pass  # the next step finds the result in the view
         return None

@@ -106,8 +106,8 @@ class Patience:
         newest = _newest(report.heard)
         if self._back_at is None:
             self._missed |= {one.peer.node: one.boot_id for one in newest if one.silent}
-            asked = context.view.joins.get(context.node)
-            if now >= lease_until and (asked is None or asked.record.incarnation != context.incarnation):
+            join_request = context.view.joins.get(context.node)
+            if now >= lease_until and (join_request is None or join_request.record.incarnation != context.incarnation):
                 return
             self._back_at = now
         # The store can respond a moment before the first heartbeat arrives.

@@ -10,7 +10,7 @@ from __future__ import annotations
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import AuthorityView
 from quorate.core.authority.messages import Renewal
-from quorate.core.authority.step_context import Answered, ReadRequest, Request, StepContext, put_member
+from quorate.core.authority.step_context import ReadRequest, Request, Responded, StepContext, put_member
 from quorate.model import keys
 from quorate.model.base import decode, replace
 from quorate.model.membership import CoordinatorRecord, MemberRecord
@@ -74,7 +74,7 @@ def adopt(request: Request, result: Snapshot | Committed, view: AuthorityView) -
                     view.note(key, None, result.position.revision)
 
 
-def proof(node: int, incarnation: str, request: Request, outcome: Answered) -> Renewal | None:
+def proof(node: int, incarnation: str, request: Request, outcome: Responded) -> Renewal | None:
     """Return the renewal that a response to `RenewLease` or `ClearSuspicion` proves, or None.
 
     The renewal counts from when the request was sent, because a suspicion may have been recorded before the response

@@ -39,7 +39,7 @@ class CommitRequest(LocalValue):
 Request = ReadRequest | CommitRequest
 
 
-class Answered(LocalValue):
+class Responded(LocalValue):
     """Outcome of a request: the store responded."""
 
     sent_at: float
@@ -54,7 +54,7 @@ class Unknown(LocalValue):
     """Outcome of a request: the store may have executed it, or may still do so after the timeout (rule 8)."""
 
 
-Outcome = Answered | NotExecuted | Unknown
+Outcome = Responded | NotExecuted | Unknown
 
 
 class Note(LocalValue):
@@ -156,12 +156,12 @@ class StepContext(MutableState):
 
         The result is a wall-clock time in seconds on this node's clock, recorded for display only.
         """
-        asked = self.view.joins.get(node)
-        if asked is None or not asked.record.stopped_at_s:
+        join_request = self.view.joins.get(node)
+        if join_request is None or not join_request.record.stopped_at_s:
             return 0.0
         # The request has the times of another clock, which may be wrong. That must not make a takeover look long.
-        waited_s = min(max(0.0, self.wall_s - asked.record.at_s), self.timings.takeover_bound_s)
-        return self.wall_s - waited_s - (asked.record.at_s - asked.record.stopped_at_s)
+        waited_s = min(max(0.0, self.wall_s - join_request.record.at_s), self.timings.takeover_bound_s)
+        return self.wall_s - waited_s - (join_request.record.at_s - join_request.record.stopped_at_s)
 
     def common_stop_time(self) -> float:
         """Return when the whole cluster lost its leases, if this node has just formed it again; otherwise 0.0.

@@ -96,9 +96,9 @@ def steps_to_accept_group(placement_state: PlacementState, group: GroupSpec, aga
 
     A node is left out if no step helps, because its obstacle clears by itself or when other groups change.
     """
-    asked = replace(demands(placement_state, group, runs=None, room=True), allowed=None)
+    requirements = replace(demands(placement_state, group, runs=None, room=True), allowed=None)
     nodes = (reason.node for reason in against if reason.code != "excluded_this_round")
-    found = (_steps_on_node(placement_state, group, asked, node) for node in nodes)
+    found = (_steps_on_node(placement_state, group, requirements, node) for node in nodes)
     return [", then ".join(steps) for steps in found if steps]
 
 
@@ -109,7 +109,7 @@ def steps_to_move_away(placement_state: PlacementState, group: GroupSpec, owner:
     return steps_to_accept_group(placement_state, group, against) if placement.best is None else []
 
 
-def _steps_on_node(placement_state: PlacementState, group: GroupSpec, asked: Demands, node: int) -> list[str]:
+def _steps_on_node(placement_state: PlacementState, group: GroupSpec, requirements: Demands, node: int) -> list[str]:
     """Return all steps that an operator must take before `node` can take the group."""
     view = placement_state.view
     name, intent, up = node_name(view, node), view.node_intent(node), node in view.authority.up()
@@ -126,7 +126,7 @@ def _steps_on_node(placement_state: PlacementState, group: GroupSpec, asked: Dem
         steps.append(
             f"add {with_kind(name)} to the possible owners of resource{'s'[: len(closed) - 1]} {' and '.join(closed)}"
         )
-    remaining_obstacle = rule_against(placement_state, group, node, asked)
+    remaining_obstacle = rule_against(placement_state, group, node, requirements)
     if remaining_obstacle is None:
         return steps
     if remaining_obstacle.code in {"unit_missing", "type_missing"}:

@@ -7,15 +7,15 @@ from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.replica_answers import (
-    ReplicaAnswers,
+    ReplicaReports,
     nodes_that_lost_data,
-    replica_answers,
+    replica_reports,
     replica_statuses,
 )
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
 from quorate.core.placement.replicas import policy_of
 from quorate.core.reasons import node_name, node_title
-from quorate.core.replication.choice import missing_answers, without_never_primary
+from quorate.core.replication.choice import missing_reports, without_never_primary
 from quorate.model.resources.database_jobs import DATABASE_TYPE
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason
@@ -36,7 +36,7 @@ def steps_to_first_data(view: ClusterView, group: GroupSpec, why: Reason) -> lis
 
 def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assignment) -> list[str]:
     """Return the steps for a group that waits for replicas: to bring them back, or to continue without them."""
-    found = replica_answers(view, assignment)
+    found = replica_reports(view, assignment)
     if found is None or not found.missing:
         return []
     lost, up = nodes_that_lost_data(view, found.spec), view.authority.up()
@@ -75,14 +75,14 @@ def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assi
     return steps
 
 
-def _steps_to_accept_loss(view: ClusterView, group: GroupSpec, found: ReplicaAnswers) -> list[str]:
+def _steps_to_accept_loss(view: ClusterView, group: GroupSpec, found: ReplicaReports) -> list[str]:
     """Return how the group can continue with data loss; empty if enough healthy replicas will soon report."""
     coming = {
         node: status.position
         for node, status in replica_statuses(view, found.spec.id).items()
         if status.is_intact(found.record.data) and not status.problem
     }
-    if not missing_answers(found.record, {**coming, **found.positions}):
+    if not missing_reports(found.record, {**coming, **found.positions}):
         return []
     steps = [
         f"if {node_title(view, needed.node)} is certainly off, confirm it: "

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.commits import counting_replicas, missing_after, waiting_commits
-from quorate.core.failover.replica_answers import replica_answers, replica_statuses, replicated_resource
+from quorate.core.failover.replica_answers import replica_reports, replica_statuses, replicated_resource
 from quorate.core.placement.replicas import (
     has_replica,
     is_stalled,
@@ -156,7 +156,7 @@ def _role(view: ClusterView, spec: ResourceSpec, now: Assignment, record: Replic
     if status is None or not status.record.complete or status.record.data != record.data or node in record.incomplete:
         return "incomplete"
     if now.phase == "choose":
-        found = replica_answers(view, now)
+        found = replica_reports(view, now)
         return "answered" if found is not None and node in found.positions else "silent"
     if not policy_of(view, spec).eligible({node}):
         primary = report_of_primary(view, spec)

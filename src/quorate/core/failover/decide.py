@@ -85,7 +85,7 @@ def _decide_placed_group(
     status = view.group_status(now)
     if now.phase == "stop":
         return _decide_stopping_group(placement_state, group, now, status, decision_time)
-    found = _asked_to_leave(placement_state, group, now, decision_time) or maintenance_wait
+    found = _decide_requested_leave(placement_state, group, now, decision_time) or maintenance_wait
     if found is not None:
         return found
     if now.phase == "hold":
@@ -217,7 +217,7 @@ def _mode(cause: str) -> Mode:
             return "move"
 
 
-def _asked_to_leave(
+def _decide_requested_leave(
     placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Decide about a group that should leave its node, because of a requested move, a drain, a stop or an eviction."""

@@ -37,7 +37,7 @@ def after_loss(
     intent = view.intent(group.id)
     wanted = wants_online(intent)
     cold = _cold(placement_state, group)
-    by_hand = cold and _asked_since_forming(placement_state, group)
+    by_hand = cold and _requested_since_forming(placement_state, group)
     if wanted and (waits := wait_after_forming(placement_state, group, now, decision_time)) is not None:
         return waits
     lost = Reason(code="owner_lost", node=now.owner, detail=_proof(placement_state, now.owner))
@@ -92,7 +92,7 @@ def _cold(placement_state: PlacementState, group: GroupSpec) -> bool:
     return formed is not None and known is not None and known.revision < formed.revision
 
 
-def _asked_since_forming(placement_state: PlacementState, group: GroupSpec) -> bool:
+def _requested_since_forming(placement_state: PlacementState, group: GroupSpec) -> bool:
     formed, known = placement_state.view.formed, placement_state.view.intents.get(group.id)
     return formed is not None and known is not None and known.revision > formed.revision
 
@@ -110,7 +110,7 @@ def wait_after_forming(
         formed is None
         or cluster is None
         or not _cold(placement_state, group)
-        or _asked_since_forming(placement_state, group)
+        or _requested_since_forming(placement_state, group)
     ):
         return None
     node = group.preferred_owners[0] if group.preferred_owners else now.owner
@@ -118,9 +118,9 @@ def wait_after_forming(
     if formed.record.machine_kept_running:
         delay_s = min(delay_s, ADMITTED_WITHIN_S)  # every live node joins immediately, because it need not boot
     until_s = next_check_s = decision_time.as_past(formed.record.at_s) + delay_s
-    asked_s = decision_time.joining_since_s.get(node)
-    if asked_s is not None:
-        until_s = min(until_s, asked_s + ADMITTED_WITHIN_S)
+    joining_since_s = decision_time.joining_since_s.get(node)
+    if joining_since_s is not None:
+        until_s = min(until_s, joining_since_s + ADMITTED_WITHIN_S)
         # Poll: if the node's heartbeats are blocked, no change in the store triggers a new decision.
         next_check_s = min(until_s, decision_time.wall_s + 1.0)
     if is_blocked_from_joining(view, node):

@@ -22,22 +22,22 @@ from quorate.core.failover.decision import (
     stop_assignment,
 )
 from quorate.core.failover.replica_answers import (
-    MEMBERS_ANSWER_WITHIN_S,
-    ReplicaAnswers,
+    STANDBY_REPORT_TIMEOUT_S,
+    ReplicaReports,
     awaits_members,
-    late_answers_until_s,
     missing_reasons,
     primary_data_lost,
-    replica_answers,
+    replica_reports,
     replica_statuses,
     replicated_resource,
+    report_deadline_s,
 )
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
 from quorate.core.placement.choose import choose, place, placement_violation
 from quorate.core.placement.replicas import policy_of, primary_runs
 from quorate.core.placement.state import PlacementState
 from quorate.core.replication.choice import (
-    missing_answers,
+    missing_reports,
     newest,
     with_new_primary,
     without_given_up,
@@ -117,7 +117,7 @@ def choose_primary(
     If data loss was accepted, the most advanced replica that has reported is enough.
     """
     view = placement_state.view
-    found = replica_answers(view, now)
+    found = replica_reports(view, now)
     if found is None:  # the resource was deleted meanwhile
         made = run_assignment(view, now, now.to or now.owner, now.cause, now.reasons, decision_time)
         return DecisionResult((Decision(made, None, (made.owner,)),))
@@ -125,11 +125,9 @@ def choose_primary(
     accepted = _accepted_loss(view, found.spec, now) if missing else None
     if missing and (accepted is None or not found.positions):
         return DecisionResult(waits=missing)
-    if accepted is not None and decision_time.wall_s < (
-        until_s := late_answers_until_s(view, now, found, decision_time)
-    ):
+    if accepted is not None and decision_time.wall_s < (until_s := report_deadline_s(view, now, found, decision_time)):
         return DecisionResult(waits=(accepted, *missing), next_check_s=until_s)
-    until_s = decision_time.as_past(now.at_s) + MEMBERS_ANSWER_WITHIN_S
+    until_s = decision_time.as_past(now.at_s) + STANDBY_REPORT_TIMEOUT_S
     if decision_time.wall_s < until_s and awaits_members(view, found, now.cause):
         return DecisionResult(next_check_s=until_s)
     return _with_newest_replica(placement_state, group, now, found, accepted, decision_time)
@@ -139,7 +137,7 @@ def _with_newest_replica(
     placement_state: PlacementState,
     group: GroupSpec,
     now: Assignment,
-    found: ReplicaAnswers,
+    found: ReplicaReports,
     accepted: Reason | None,
     decision_time: DecisionTime,
 ) -> DecisionResult:
@@ -154,7 +152,7 @@ def _with_newest_replica(
         barred = (Reason(code="never_primary", node=node, subject=found.spec.name) for node in sorted(found.positions))
         return DecisionResult(waits=(*missing_reasons(view, found), *barred))
     others = {node: position for node, position in positions.items() if node != now.owner}
-    if now.cause == "returned" and others and not missing_answers(found.record, others):
+    if now.cause == "returned" and others and not missing_reports(found.record, others):
         positions = others  # the failed primary can be the newest, although it has acknowledged nothing that they lack
     positions = positions if accepted is not None else without_given_up(found.record, positions)
     top = max(positions.values())

@@ -9,30 +9,30 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.placement.replicas import has_replica
 from quorate.core.reasons import node_name
-from quorate.core.replication.choice import MissingAnswers, answers, missing_answers
+from quorate.core.replication.choice import MissingReports, missing_reports, reported_positions
 from quorate.model.base import LocalValue
 from quorate.model.resources.replication import Position, ReplicaStatus, ReplicationRecord
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec
 
-ANSWER_WITHIN_S: Final = 30.0
+REPORT_TIMEOUT_S: Final = 30.0
 """How long a replica on a node that is up has to report, before the group continues without it.
 
 A replica reports within a second. After a crash of its machine it needs longer, because it first replays its log."""
 
-MEMBERS_ANSWER_WITHIN_S: Final = 1.0
+STANDBY_REPORT_TIMEOUT_S: Final = 1.0
 """How long the choice waits for healthy replicas whose reports it does not need.
 
 In a switchover, the previous primary can report first. Without the other reports, it would be chosen again, or the
 new primary would have it as its only standby, and wait for its restart."""
 
 
-class ReplicaAnswers(LocalValue, kw_only=True):
+class ReplicaReports(LocalValue, kw_only=True):
     """The positions that the replicas of one resource have reported under the current assignment."""
 
     spec: ResourceSpec
     record: ReplicationRecord
     positions: Mapping[int, Position]
-    missing: tuple[MissingAnswers, ...]
+    missing: tuple[MissingReports, ...]
     """The reports that are missing before a primary with every acknowledged change can be chosen."""
 
 
@@ -41,7 +41,7 @@ def replicated_resource(view: ClusterView, group: str) -> ResourceSpec | None:
     return next((spec for spec in view.resources_of.get(group, {}).values() if spec.is_replicated), None)
 
 
-def replica_answers(view: ClusterView, now: Assignment) -> ReplicaAnswers | None:
+def replica_reports(view: ClusterView, now: Assignment) -> ReplicaReports | None:
     """Return the reports under the assignment `now` of the phase *choose*; None if nothing is replicated.
 
     Only nodes that are up count: a replica that has reported and then died can no longer be chosen.
@@ -50,16 +50,14 @@ def replica_answers(view: ClusterView, now: Assignment) -> ReplicaAnswers | None
     known = view.replication.get(spec.id) if spec is not None else None
     if spec is None or known is None:
         return None
-    positions = answers(replica_statuses(view, spec.id), known.record, now.number)
-    missing = missing_answers(known.record, positions)
+    positions = reported_positions(replica_statuses(view, spec.id), known.record, now.number)
+    missing = missing_reports(known.record, positions)
     if not positions and not missing:
-        missing = (MissingAnswers(primary=now.owner, nodes=(), needed=0),)
-    return ReplicaAnswers(spec=spec, record=known.record, positions=positions, missing=missing)
+        missing = (MissingReports(primary=now.owner, nodes=(), needed=0),)
+    return ReplicaReports(spec=spec, record=known.record, positions=positions, missing=missing)
 
 
-def late_answers_until_s(
-    view: ClusterView, now: Assignment, found: ReplicaAnswers, decision_time: DecisionTime
-) -> float:
+def report_deadline_s(view: ClusterView, now: Assignment, found: ReplicaReports, decision_time: DecisionTime) -> float:
     """Return the wall-clock deadline for replicas that are up but have not reported; 0.0 if there are none."""
     up, statuses = view.authority.up(), view.replicas.get(found.spec.id, {})
     silent = (
@@ -73,10 +71,10 @@ def late_answers_until_s(
         and known.record.data == found.record.data
     )
     since_s = (max(decision_time.as_past(now.at_s), decision_time.up_since_s.get(node, 0.0)) for node in silent)
-    return max((at_s + ANSWER_WITHIN_S for at_s in since_s), default=0.0)
+    return max((at_s + REPORT_TIMEOUT_S for at_s in since_s), default=0.0)
 
 
-def awaits_members(view: ClusterView, found: ReplicaAnswers, cause: str) -> bool:
+def awaits_members(view: ClusterView, found: ReplicaReports, cause: str) -> bool:
     """Return True if a healthy standby of the previous primary has not reported yet.
 
     After a switchover, the previous primary counts too. Otherwise the new one would start without this standby.
@@ -89,7 +87,7 @@ def awaits_members(view: ClusterView, found: ReplicaAnswers, cause: str) -> bool
     )
 
 
-def missing_reasons(view: ClusterView, found: ReplicaAnswers) -> tuple[Reason, ...]:
+def missing_reasons(view: ClusterView, found: ReplicaReports) -> tuple[Reason, ...]:
     """Return the reasons that name the replicas for which the group waits."""
     missing = tuple(_missing_reason(view, found.spec, one) for one in found.missing)
     lost = nodes_that_lost_data(view, found.spec) if missing else ()
@@ -124,7 +122,7 @@ def replica_statuses(view: ClusterView, resource: str) -> dict[int, ReplicaStatu
     }
 
 
-def _missing_reason(view: ClusterView, spec: ResourceSpec, missing: MissingAnswers) -> Reason:
+def _missing_reason(view: ClusterView, spec: ResourceSpec, missing: MissingReports) -> Reason:
     if not missing.nodes:
         return Reason(code="primary_missing", node=missing.primary, subject=spec.name)
     nodes = ", ".join(node_name(view, node) for node in missing.nodes)

@@ -105,23 +105,25 @@ class _TargetSearch:
         if group.affinity_enforced and companions(placement_state, group) == {owner}:
             # the colocated groups would be lost with this one, and move together with it
             group = replace(group, affinity_enforced=False)
-        asked = demands(placement_state, group, runs=True, room=True)
-        if asked.none:
+        requirements = demands(placement_state, group, runs=True, room=True)
+        if requirements.none:
             return any(node != owner for node in self.nodes)
-        classes = (group.anti_affinity_class_names, group.separation_level) if asked.keeps_out else ()
+        classes = (group.anti_affinity_class_names, group.separation_level) if requirements.keeps_out else ()
         mates = group.affinity_class_names if group.affinity_enforced else ()
-        shape = (owner, asked, tuple(sorted(group.demand.items())), group.priority, classes, mates)
+        shape = (owner, requirements, tuple(sorted(group.demand.items())), group.priority, classes, mates)
         if shape not in self.known:
             if self.checks_left <= 0:
                 return None
             preempts = may_preempt(placement_state, group)
-            self.known[shape] = any(self._takes(group, asked, node, preempts) for node in self.nodes if node != owner)
+            self.known[shape] = any(
+                self._takes(group, requirements, node, preempts) for node in self.nodes if node != owner
+            )
         return self.known[shape]
 
-    def _takes(self, group: GroupSpec, asked: Demands, node: int, preempts: bool) -> bool:
+    def _takes(self, group: GroupSpec, requirements: Demands, node: int, preempts: bool) -> bool:
         """Return True if the node has room for the group, or if groups of lower priority could make room there."""
         self.checks_left -= 1
-        against = rule_against(self.placement_state, group, node, asked)
+        against = rule_against(self.placement_state, group, node, requirements)
         if against is None or not preempts or against.code != "lacks_capacity":
             return against is None
         if self._lowest(node) >= group.priority:

@@ -9,13 +9,13 @@ from quorate.core.explain.commits import missing_after
 from quorate.core.failover.decision import NewPrimary
 from quorate.core.failover.replica_answers import replica_statuses, replicated_resource
 from quorate.core.placement.replicas import has_replica, is_far_behind, is_stalled, lag_of, report_of_primary
-from quorate.core.replication.choice import missing_answers
+from quorate.core.replication.choice import missing_reports
 from quorate.model import keys
 from quorate.model.base import Value, replace
 from quorate.model.resources.workload import Assignment, Reason
 
 
-def predicted_answers(view: ClusterView, now: Assignment) -> Iterator[tuple[str, Value]]:
+def predicted_reports(view: ClusterView, now: Assignment) -> Iterator[tuple[str, Value]]:
     """Yield the key and the expected status of each replica, for the *choose* assignment `now`.
 
     Every intact replica on a node that is up reports. The replicas on which the primary relies have all changes
@@ -38,8 +38,8 @@ def predicted_answers(view: ClusterView, now: Assignment) -> Iterator[tuple[str,
     current = {node for node in current if not is_far_behind(view, spec, node)} or current
     for node, reported in sorted(intact.items()):
         position = newest if node in current else reported.highest[:1] if current else reported.highest
-        answer = replace(reported, number=now.number, position=position, highest=position, is_exact=True)
-        yield keys.status_replica(node, spec.id), answer
+        report = replace(reported, number=now.number, position=position, highest=position, is_exact=True)
+        yield keys.status_replica(node, spec.id), report
 
 
 def groups_losing_required_replicas(before: ClusterView, after: ClusterView) -> tuple[str, ...]:
@@ -53,7 +53,7 @@ def delays(view: ClusterView, chosen: NewPrimary) -> Iterator[Reason]:
     spec, record = view.resources[chosen.resource].record, view.replication[chosen.resource].record
     statuses = replica_statuses(view, spec.id)
     quick = {node: () for node, status in statuses.items() if status.counts and not is_far_behind(view, spec, node)}
-    for node in sorted({node for one in missing_answers(record, quick) for node in one.nodes} & statuses.keys()):
+    for node in sorted({node for one in missing_reports(record, quick) for node in one.nodes} & statuses.keys()):
         lag = lag_of(view, spec, node)
         if is_far_behind(view, spec, node):
             state = "it is stalled" if statuses[node].details.stall or lag is None else f"it is {lag.text} behind"

@@ -20,7 +20,7 @@ from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.batch import decide_batch, intent_after
 from quorate.core.failover.decide import decide
 from quorate.core.failover.decision import Decision
-from quorate.core.forecast.replicas import delays, predicted_answers
+from quorate.core.forecast.replicas import delays, predicted_reports
 from quorate.core.forecast.simulate_owner import has_nothing_to_do, simulate_assignment
 from quorate.core.membership.admission_rules import refusal
 from quorate.core.membership.quarantine import waiting_in_quarantine
@@ -283,7 +283,7 @@ class _Run:
         if decision.new_primary is not None:
             yield keys.REPLICATION + decision.new_primary.resource, decision.new_primary.record
         if made.phase == "choose":
-            yield from predicted_answers(self.view, made)
+            yield from predicted_reports(self.view, made)
 
     def _add_decision_step(self, decision: Decision) -> None:
         made = decision.assignment

@@ -44,7 +44,9 @@ def has_nothing_to_do(view: ClusterView, now: Assignment) -> bool:
         return False
     if now.phase != "run":
         return status.stopped
-    asked = any(one.number == now.number and _answered(status, r) != one.id for r, one in intent.fail.items())
+    asked = any(
+        one.number == now.number and _handled_fail_request(status, r) != one.id for r, one in intent.fail.items()
+    )
     return not asked and all(
         known.state == ("online" if should_be_online(members[r], intent) else "offline") and not known.flags.embedded
         for r, known in status.resources.items()
@@ -52,7 +54,7 @@ def has_nothing_to_do(view: ClusterView, now: Assignment) -> bool:
     )
 
 
-def _answered(status: GroupStatus, resource: str) -> str:
+def _handled_fail_request(status: GroupStatus, resource: str) -> str:
     return status.resources[resource].fail_request if resource in status.resources else ""
 
 

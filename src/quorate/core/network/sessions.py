@@ -64,7 +64,7 @@ class Receipt(NamedTuple):
 
     proves_peer_alive: bool
     """True if the datagram is new, meant for this session, and has a fresh echo."""
-    answer: bool
+    needs_reply: bool
     """True if this node must send a heartbeat back immediately, so that the sender's session can prove itself."""
     refused: bool = False
     """True if another machine counts as the sender's node. The reply tells the sender that it is refused."""
@@ -138,7 +138,7 @@ class PeerSessions:
         sent_at, came_at = session.received[network if here else newest]
         return Envelope(self.own, peer.current, self.sent, sent_at, round((now - came_at) * 1e6), here)
 
-    def answer(self, envelope: Envelope, sent_at: float) -> Envelope:
+    def reply_envelope(self, envelope: Envelope, sent_at: float) -> Envelope:
         """Return the envelope for a reply to a heartbeat that has just arrived and was sent at `sent_at`."""
         self.sent += 1
         return Envelope(self.own, envelope.session, self.sent, sent_at, 0, echo_here=True, reply=envelope.reply + 1)
@@ -160,12 +160,12 @@ class PeerSessions:
         if envelope.session == peer.current:
             session = peer.sessions[peer.current]
             if not self._is_new(envelope, session, network):
-                return Receipt(proves_peer_alive=False, answer=False)
+                return Receipt(proves_peer_alive=False, needs_reply=False)
             session.received[network] = (sent_at, now)
             if not self._is_fresh(envelope, now, suspicion_s):
-                return Receipt(proves_peer_alive=False, answer=False)
+                return Receipt(proves_peer_alive=False, needs_reply=False)
             self._proved(session, envelope, sender_identity, now)
-            return Receipt(proves_peer_alive=True, answer=False)
+            return Receipt(proves_peer_alive=True, needs_reply=False)
         return self._from_another(peer, envelope, node, sender_identity, sent_at, network, now, suspicion_s)
 
     def acknowledgement(self, envelope: Envelope, node: int, network: str) -> bool:
@@ -227,7 +227,7 @@ class PeerSessions:
             # The datagram was on its way when the next session proved itself, or both sessions echo the same heartbeat.
             # So the datagram does not prove that its session is the newer one.
             if not refused:
-                return Receipt(proves_peer_alive=False, answer=False)
+                return Receipt(proves_peer_alive=False, needs_reply=False)
             proved = False
         if not proved:
             if refused and fresh:
@@ -243,7 +243,7 @@ class PeerSessions:
                     peer.claimed_at = now
             elif refused and _is_claimed_twice(peer, now) and self._is_new_of_refused(peer, envelope, network):
                 peer.claimed_at = now  # the refused session is still alive, although no reply reaches it
-            return Receipt(proves_peer_alive=False, answer=envelope.reply == 0, refused=refused)
+            return Receipt(proves_peer_alive=False, needs_reply=envelope.reply == 0, refused=refused)
         session = peer.sessions.setdefault(envelope.session, _Session())
         self._proved(session, envelope, sender_identity, now)
         session.received[network] = (sent_at, now)
@@ -257,7 +257,7 @@ class PeerSessions:
                 peer.claimed_at = now
             if (twice or refused) and not self._prefers(node, session, current):
                 session.refused = True
-                return Receipt(proves_peer_alive=False, answer=envelope.reply == 0, refused=True)
+                return Receipt(proves_peer_alive=False, needs_reply=envelope.reply == 0, refused=True)
         if current is not None:
             current.replaced = True
         session.refused = False
@@ -267,7 +267,7 @@ class PeerSessions:
             for number, one in peer.sessions.items()
             if number == peer.current or now - one.proved_at <= CLAIM_KEPT_S
         }
-        return Receipt(proves_peer_alive=envelope.to_session == self.own, answer=envelope.reply < 2)
+        return Receipt(proves_peer_alive=envelope.to_session == self.own, needs_reply=envelope.reply < 2)
 
     def _is_new_of_refused(self, peer: _Peer, envelope: Envelope, network: str) -> bool:
         """Return True if a datagram is new and comes from a refused session."""

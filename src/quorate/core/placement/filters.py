@@ -179,7 +179,7 @@ class Demands(LocalValue):
     @property
     def none(self) -> bool:
         """True if every node can own the group."""
-        asked = (
+        requirements = (
             self.labels,
             self.units,
             self.types,
@@ -190,7 +190,7 @@ class Demands(LocalValue):
             self.wanted,
             self.room,
         )
-        return self.allowed is None and self.serving is None and not any(asked)
+        return self.allowed is None and self.serving is None and not any(requirements)
 
 
 def demands(placement_state: PlacementState, group: GroupSpec, *, runs: bool | None, room: bool) -> Demands:
@@ -217,43 +217,43 @@ def demands(placement_state: PlacementState, group: GroupSpec, *, runs: bool | N
     )
 
 
-def rule_against(placement_state: PlacementState, group: GroupSpec, node: int, asked: Demands) -> Reason | None:
+def rule_against(placement_state: PlacementState, group: GroupSpec, node: int, requirements: Demands) -> Reason | None:
     """Return the first constraint by which an available node cannot own this group; None if it can."""
-    if asked.allowed is not None and node not in asked.allowed:
+    if requirements.allowed is not None and node not in requirements.allowed:
         return not_an_owner(placement_state, group, node) or Reason(code="copy_stays", node=node)
-    if asked.labels and (found := missing_label(placement_state.view, asked.labels, node)) is not None:
+    if requirements.labels and (found := missing_label(placement_state.view, requirements.labels, node)) is not None:
         return found
-    if asked.units and (found := missing_unit(placement_state.view, node, asked.units)) is not None:
+    if requirements.units and (found := missing_unit(placement_state.view, node, requirements.units)) is not None:
         return found
-    if asked.types and (found := missing_type(placement_state.view, node, asked.types)) is not None:
+    if requirements.types and (found := missing_type(placement_state.view, node, requirements.types)) is not None:
         return found
-    if asked.types and (found := awaited_type(placement_state.view, node, asked.types)) is not None:
+    if requirements.types and (found := awaited_type(placement_state.view, node, requirements.types)) is not None:
         return found
-    if asked.replicated and (found := replica_obstacle(placement_state.view, group.id, node)) is not None:
+    if requirements.replicated and (found := replica_obstacle(placement_state.view, group.id, node)) is not None:
         return found
-    if asked.reads and (found := reader_obstacle(placement_state.view, group, node)) is not None:
+    if requirements.reads and (found := reader_obstacle(placement_state.view, group, node)) is not None:
         return found
-    if asked.serving is not None and node not in asked.serving:
+    if requirements.serving is not None and node not in requirements.serving:
         return instance_obstacle(placement_state.view, group, node)
-    if asked.apart and (found := apart_conflict(placement_state, group, node)) is not None:
+    if requirements.apart and (found := apart_conflict(placement_state, group, node)) is not None:
         return found
-    if asked.keeps_out and (found := strict_conflict(placement_state, group, node)) is not None:
+    if requirements.keeps_out and (found := strict_conflict(placement_state, group, node)) is not None:
         return found
-    if asked.wanted and node not in asked.wanted:
+    if requirements.wanted and node not in requirements.wanted:
         return Reason(code="companions_elsewhere", node=node, subject=", ".join(group.affinity_class_names))
-    return capacity_violation(placement_state, group, node) if asked.room else None
+    return capacity_violation(placement_state, group, node) if requirements.room else None
 
 
 def able_nodes(
-    placement_state: PlacementState, group: GroupSpec, asked: Demands, without: frozenset[int] = frozenset()
+    placement_state: PlacementState, group: GroupSpec, requirements: Demands, without: frozenset[int] = frozenset()
 ) -> tuple[list[int], list[Reason]]:
     """Return the nodes that may own the group now, sorted by number, and the reasons against the other nodes."""
     against = list(placement_state.barred.values())
-    if asked.none and not without:
+    if requirements.none and not without:
         return list(placement_state.able), against
     able: list[int] = []
     for node in placement_state.able:
-        found = rule_against(placement_state, group, node, asked)
+        found = rule_against(placement_state, group, node, requirements)
         if found is None and node in without:
             found = Reason(code="excluded_this_round", node=node)
         if found is None:

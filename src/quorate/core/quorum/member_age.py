@@ -15,7 +15,7 @@ from quorate.core.authority.messages import Heard
 from quorate.model.base import LocalValue
 from quorate.model.quorum.member_log import MemberLog
 
-ANSWER_LIMIT_S: Final = 2.0
+RESPONSE_TIMEOUT_S: Final = 2.0
 """How long a node waits for responses from the other voters before its member starts, in seconds.
 
 A member that starts without responses does no harm, because it cannot win an election alone."""
@@ -119,21 +119,21 @@ def may_start(
     The response of one node that is up is enough, because that node heard this one until it stopped. After a power loss
     of all nodes none is up, so each node may be the only one that saw the newest log.
     """
-    answers = [one for one in heard if not one.silent]
-    older = is_older(own, answers)
+    responses = [one for one in heard if not one.silent]
+    older = is_older(own, responses)
     if older is not None:
         return older
-    refused_by = tuple(sorted(one.peer.node for one in answers if one.refuses))
+    refused_by = tuple(sorted(one.peer.node for one in responses if one.refuses))
     if refused_by:
         return StartLater(refused_by=refused_by)
-    running = [one for one in answers if one.log is not None and one.log_in_use and one.peer.node in seen]
+    running = [one for one in responses if one.log is not None and one.log_in_use and one.peer.node in seen]
     late = sorted(one.peer.node for one in running if one.log and one.log.is_older_than(seen[one.peer.node]))
     if late:
-        led = [one.peer.node for one in answers if one.log_led]
+        led = [one.peer.node for one in responses if one.log_led]
         needed = 2 * len(set(led) - set(late)) <= len(others) + 1
-        if set(late) & set(led) and needed and waited_s >= ANSWER_LIMIT_S:
+        if set(late) & set(led) and needed and waited_s >= RESPONSE_TIMEOUT_S:
             return LogAhead(tuple(late))
         return StartLater(tuple(late))  # heartbeats tell these voters that their disks are old
-    if any(one.up for one in answers) or set(others) <= {one.peer.node for one in answers}:
+    if any(one.up for one in responses) or set(others) <= {one.peer.node for one in responses}:
         return "start"
-    return "start" if waited_s >= ANSWER_LIMIT_S else StartLater()
+    return "start" if waited_s >= RESPONSE_TIMEOUT_S else StartLater()

@@ -50,9 +50,9 @@ class MemberHealth:
         self.slow_ms = 0
         """Mean write time of a slow disk in milliseconds; 0 if the disk is fast enough or its speed is not known."""
 
-    def looked(self, now: float, *, answered: bool) -> None:
+    def looked(self, now: float, *, responded: bool) -> None:
         """Record that this node checked the member, and whether it responded."""
-        if answered or self._served_at is None:
+        if responded or self._served_at is None:
             self._served_at = now
 
     def forget(self) -> None:

@@ -13,7 +13,7 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.resources.replication import DurabilityRecord, Position, ReplicaStatus, ReplicationRecord
 
 
-class MissingAnswers(LocalValue, kw_only=True):
+class MissingReports(LocalValue, kw_only=True):
     """Why no replica may become primary yet: at least `needed` more of `nodes` must report, or `primary` alone."""
 
     primary: int
@@ -21,7 +21,9 @@ class MissingAnswers(LocalValue, kw_only=True):
     needed: int
 
 
-def answers(statuses: Mapping[int, ReplicaStatus], record: ReplicationRecord, number: int) -> dict[int, Position]:
+def reported_positions(
+    statuses: Mapping[int, ReplicaStatus], record: ReplicationRecord, number: int
+) -> dict[int, Position]:
     """Return the positions that count for the choice under assignment `number`, by node.
 
     A report under an older number does not count, because the replica may have received more changes since. Nor does
@@ -34,7 +36,7 @@ def answers(statuses: Mapping[int, ReplicaStatus], record: ReplicationRecord, nu
     }
 
 
-def missing_answers(record: ReplicationRecord, positions: Mapping[int, Position]) -> tuple[MissingAnswers, ...]:
+def missing_reports(record: ReplicationRecord, positions: Mapping[int, Position]) -> tuple[MissingReports, ...]:
     """Return which reports are still missing before a primary may be chosen.
 
     For each durability record, a report from its primary is enough. Otherwise so many members must report that at least
@@ -47,7 +49,7 @@ def missing_answers(record: ReplicationRecord, positions: Mapping[int, Position]
         silent = tuple(node for node in one.setting.members if node not in positions)
         if len(silent) >= one.setting.copies:  # a change may exist only on members that have not reported
             needed = len(silent) - max(one.setting.copies - 1, 0)
-            missing.append(MissingAnswers(primary=one.primary, nodes=silent, needed=needed))
+            missing.append(MissingReports(primary=one.primary, nodes=silent, needed=needed))
     return tuple(missing)
 
 

@@ -10,14 +10,14 @@ from quorate.core.validation.measurements import Check, Measurements, place
 from quorate.core.validation.names import check_names
 from quorate.core.validation.networks import check_networks
 from quorate.core.validation.quorum import check_configuration, check_quorum
-from quorate.core.validation.software import check_answers, check_software
+from quorate.core.validation.software import check_reachability, check_software
 from quorate.core.validation.storage import check_storage
 from quorate.model.base import replace
 from quorate.model.problems import Severity
 from quorate.schema.validation import ValidatedMachine, ValidationCheck, ValidationReport, ValidationStatus
 
 CHECKS: Final[tuple[Check, ...]] = (
-    check_answers,
+    check_reachability,
     check_software,
     check_clocks,
     check_names,

@@ -29,7 +29,7 @@ def _step(why: str, login: str) -> str:
     return next(found, "check that the machine is on, and has the package").format(login=shlex.quote(login))
 
 
-def check_answers(measured: Measurements) -> ValidationCheck:
+def check_reachability(measured: Measurements) -> ValidationCheck:
     """Check that every machine has responded, that none is a node of another cluster, and that new ones may join."""
     problems = [
         warning("validation_node_silent", where=place(machine), node=machine)

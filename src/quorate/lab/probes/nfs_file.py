@@ -16,7 +16,7 @@ from typing import Any, Final, Self
 
 NFS_VERSION: Final = 4
 CONNECTION_TIMEOUT_S: Final = 0.1
-NO_ANSWER: Final = (-errno.EIO, -errno.EINTR)
+NO_RESPONSE_CODES: Final = (-errno.EIO, -errno.EINTR)
 """The return codes of a call whose connection was lost or timed out."""
 
 
@@ -32,7 +32,7 @@ class NfsFile:
         """Connect to the server and open `name` in the exported directory, creating it if necessary."""
         # libnfs waits a long time for an unreachable machine. Fail fast, so that the caller can retry.
         socket.create_connection((host, port), timeout=CONNECTION_TIMEOUT_S).close()
-        self._has_answered = True
+        self._has_responded = True
         self._library: Any = _library()
         self._library.nfs_init_context.restype = ctypes.c_void_p
         self._library.nfs_get_error.restype = ctypes.c_char_p
@@ -68,7 +68,7 @@ class NfsFile:
 
     def close(self) -> None:
         """Close the connection. The server may still consider the file open."""
-        if self._has_answered:
+        if self._has_responded:
             self._library.nfs_destroy_context(self._context)
         else:  # libnfs would run the callback of the call that already returned, and crash
             os.close(self._library.nfs_get_fd(self._context))
@@ -85,7 +85,7 @@ class NfsFile:
     def _call(self, name: str, *arguments: object) -> int:
         result: int = getattr(self._library, f"nfs_{name}")(self._context, *arguments)
         if result < 0:
-            self._has_answered = result not in NO_ANSWER
+            self._has_responded = result not in NO_RESPONSE_CODES
             words = self._library.nfs_get_error(self._context) or b""
             raise OSError(-result, f"{name}: {words.decode(errors='replace')}")
         return result

@@ -13,27 +13,27 @@ from typing import Final
 
 NODE_LIMIT_CHARACTERS: Final = 64
 
-Answer = tuple[str, str]
+ProbeResult = tuple[str, str]
 """A probe's result, and the name of the node that responded."""
 
 
 @dataclass(frozen=True, slots=True)
-class Question:
+class ProbeProtocol:
     """What the prober sends, and the function that parses the response.
 
     The function gets all bytes received so far, and whether the stream has ended. It returns None if it needs more.
     """
 
     request: bytes
-    read: Callable[[bytes, bool], Answer | None]
+    read: Callable[[bytes, bool], ProbeResult | None]
 
 
-def web_page(host: str) -> Question:
+def web_page(host: str) -> ProbeProtocol:
     """Return a probe that requests a web server's root page."""
-    return Question(f"GET / HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n".encode(), read_web_page)
+    return ProbeProtocol(f"GET / HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n".encode(), read_web_page)
 
 
-def query(text: str) -> Question:
+def query(text: str) -> ProbeProtocol:
     """Return a probe that runs a PostgreSQL query, as the user `postgres` without a password.
 
     The query is pipelined behind the startup message (PostgreSQL, "Frontend/Backend Protocol", "Start-up" and "Simple
@@ -42,12 +42,12 @@ def query(text: str) -> Question:
     names = b"user\0postgres\0database\0postgres\0\0"
     start = struct.pack("!ii", 8 + len(names), 3 << 16) + names
     words = text.encode() + b"\0"
-    return Question(start + b"Q" + struct.pack("!i", 4 + len(words)) + words, read_query_result)
+    return ProbeProtocol(start + b"Q" + struct.pack("!i", 4 + len(words)) + words, read_query_result)
 
 
-def read_web_page(answer: bytes, ended: bool) -> Answer | None:
+def read_web_page(response: bytes, ended: bool) -> ProbeResult | None:
     """Parse an HTTP response into the result and the node's name. Return None if it is incomplete."""
-    head, separator, body = answer.partition(b"\r\n\r\n")
+    head, separator, body = response.partition(b"\r\n\r\n")
     lines = head.split(b"\r\n")
     lengths = [line.split(b":", 1)[1].strip() for line in lines[1:] if line.lower().startswith(b"content-length:")]
     wanted = int(lengths[0]) if lengths and lengths[0].isdigit() else None
@@ -58,9 +58,9 @@ def read_web_page(answer: bytes, ended: bool) -> Answer | None:
     return "ok" if lines[0].split(b" ")[1:2] == [b"200"] else "status", _first_word(body)
 
 
-def read_query_result(answer: bytes, ended: bool) -> Answer | None:
+def read_query_result(response: bytes, ended: bool) -> ProbeResult | None:
     """Parse PostgreSQL's messages into the result and the node's name. Return None if they are incomplete."""
-    node, rest = "", answer
+    node, rest = "", response
     while len(rest) >= 5:
         kind, (length,) = rest[:1], struct.unpack_from("!i", rest, 1)
         if length < 4 or len(rest) <= length:

@@ -34,10 +34,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from quorate.lab.probes.probe_answers import Question, query, web_page
+from quorate.lab.probes.probe_answers import ProbeProtocol, query, web_page
 from quorate.runtime.clock import boot_time_s
 
-ANSWER_LIMIT_BYTES: Final = 65536
+MAX_RESPONSE_BYTES: Final = 65536
 _RESET_ON_CLOSE: Final = struct.pack("ii", 1, 0)
 
 
@@ -50,7 +50,7 @@ class Settings:
     every_s: float
     timeout_s: float
     record: Path
-    question: Question
+    protocol: ProbeProtocol
 
 
 @dataclass(slots=True, eq=False)
@@ -59,8 +59,8 @@ class _Probe:
 
     socket: socket.socket
     sent_s: float
-    asked: bool = False
-    answer: bytearray = field(default_factory=bytearray)
+    is_sent: bool = False
+    response: bytearray = field(default_factory=bytearray)
 
 
 class Prober:
@@ -116,23 +116,23 @@ class Prober:
 
     def _advance(self, probe: _Probe) -> None:
         try:
-            if not probe.asked:
+            if not probe.is_sent:
                 if code := probe.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
                     self._decide(probe, _error_name(code))
                     return
-                probe.socket.send(self._settings.question.request)
-                probe.asked = True
+                probe.socket.send(self._settings.protocol.request)
+                probe.is_sent = True
                 self._selector.modify(probe.socket, selectors.EVENT_READ, probe)
                 return
-            data = probe.socket.recv(ANSWER_LIMIT_BYTES)
+            data = probe.socket.recv(MAX_RESPONSE_BYTES)
         except BlockingIOError:
             return
         except OSError as problem:
             self._decide(probe, _error_name(problem.errno or 0))
             return
-        probe.answer += data
-        ended = not data or len(probe.answer) > ANSWER_LIMIT_BYTES
-        parsed = self._settings.question.read(bytes(probe.answer), ended)
+        probe.response += data
+        ended = not data or len(probe.response) > MAX_RESPONSE_BYTES
+        parsed = self._settings.protocol.read(bytes(probe.response), ended)
         if parsed is not None:
             self._decide(probe, *parsed)
 
@@ -178,8 +178,8 @@ def main(arguments: list[str]) -> None:
     if not 0 < given.every_ms <= given.limit_ms:
         parser.error("--every-ms must be more than 0 and at most --limit-ms")
     host = host.strip("[]")
-    question = query(given.query) if given.query else web_page(host)
-    settings = Settings(host, int(port), given.every_ms / 1000, given.limit_ms / 1000, given.record, question)
+    protocol = query(given.query) if given.query else web_page(host)
+    settings = Settings(host, int(port), given.every_ms / 1000, given.limit_ms / 1000, given.record, protocol)
     Prober(settings).run()
 
 

@@ -14,7 +14,7 @@ from quorate.lab.backends import base_environment
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT, LabError
 from quorate.lab.privileges import can_use_namespaces
-from quorate.lab.type_check.trial import TrialAnswer, TrialRequest
+from quorate.lab.type_check.trial import TrialEvent, TrialRequest
 from quorate.model.base import decode, encode
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest, complete_properties
@@ -68,10 +68,10 @@ def run_trial_on(
         process.stdin.write(encode(TrialRequest(properties=dict(properties))))
         process.stdin.close()
         while line := _next_line(process):
-            answer = decode(line, TrialAnswer)
-            rule = answer.begins
-            if answer.result is not None:
-                yield answer.result
+            event = decode(line, TrialEvent)
+            rule = event.begins
+            if event.result is not None:
+                yield event.result
             else:
                 say(rule)
     if rule:

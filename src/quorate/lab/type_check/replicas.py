@@ -181,11 +181,11 @@ class FaultInjector:
         self._scenario.forget_failures()
 
     def _show(self) -> GroupView:
-        return decode(encode(self._scenario.ask("group", "show", self._group)), GroupView)
+        return decode(encode(self._scenario.cli_json("group", "show", self._group)), GroupView)
 
     def explain(self) -> str:
         """Return why the group does not run, according to the cluster."""
-        found = decode(encode(self._scenario.ask("explain", "group", self._group)), GroupExplanation)
+        found = decode(encode(self._scenario.cli_json("explain", "group", self._group)), GroupExplanation)
         return "; ".join((found.headline, *found.why_not_running, *found.waits_for))
 
     def _owner(self) -> str:
@@ -272,7 +272,7 @@ class FaultInjector:
         yield
 
     def _is_up(self, node: str) -> bool:
-        return self._scenario.ask("node", "show", node)["state"] == "up"
+        return self._scenario.cli_json("node", "show", node)["state"] == "up"
 
 
 def check_replicas(

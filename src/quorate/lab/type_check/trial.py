@@ -2,7 +2,7 @@
 
     python -m quorate.lab.type_check.trial TYPE|FILE
 
-`on_machine` starts this program there. It reads a `TrialRequest` from standard input, and prints a `TrialAnswer` line
+`on_machine` starts this program there. It reads a `TrialRequest` from standard input, and prints a `TrialEvent` line
 when the check of a rule starts or ends. It calls the type's methods directly, with the same facilities as a resource
 host, so it can interrupt the type at any moment.
 """
@@ -60,7 +60,7 @@ class TrialRequest(Value, frozen=True, kw_only=True):
     properties: dict[str, PropertyValue]
 
 
-class TrialAnswer(Value, frozen=True, kw_only=True):
+class TrialEvent(Value, frozen=True, kw_only=True):
     """Reports the start or the result of a rule's check."""
 
     begins: str = ""
@@ -362,9 +362,9 @@ async def _until(holds: Callable[[], bool]) -> bool:
 
 
 async def run_trial(
-    kind: type[ResourceType], properties: Mapping[str, PropertyValue], answer: Callable[[TrialAnswer], object]
+    kind: type[ResourceType], properties: Mapping[str, PropertyValue], report: Callable[[TrialEvent], object]
 ) -> None:
-    """Check every rule, and pass the results to `answer`. Stop early if the resource cannot start."""
+    """Check every rule, and pass the results to `report`. Stop early if the resource cannot start."""
     launcher = Launcher()
     trial = Trial(kind, properties, launcher)
     refreshing = start_task(trial.refresh_addresses(), "addresses")
@@ -377,7 +377,7 @@ async def run_trial(
     for rule in rules:
         words = (rule.__doc__ or "").strip().rstrip(".")
         name = words[:1].lower() + words[1:]
-        answer(TrialAnswer(begins=name))
+        report(TrialEvent(begins=name))
         result = TypeCheck(rule=name, fault="")
         try:
             await rule()
@@ -388,7 +388,7 @@ async def run_trial(
             fault = "; the last log line: ".join((str(broken), *trial.last_line()))
             result = TypeCheck(rule=name, fault=fault, remedy=broken.remedy, advice=rule in advice)
             await trial.end()
-        answer(TrialAnswer(result=result))
+        report(TrialEvent(result=result))
         if rule == trial.starts and result.fault:
             break
     refreshing.cancel()
@@ -416,16 +416,16 @@ def _prepare_machine() -> None:
 
 def main() -> None:
     """Test the type named in the arguments."""
-    answers = os.dup(1)
+    results_fd = os.dup(1)
     os.dup2(2, 1)  # keep the type's output out of the result stream
     _prepare_machine()
     properties = decode(sys.stdin.buffer.read(), TrialRequest).properties
     kind = load_from(Path(sys.argv[1])) if "/" in sys.argv[1] else find_type(sys.argv[1])
 
-    def answer(one: TrialAnswer) -> None:
-        os.write(answers, encode(one) + b"\n")
+    def report(one: TrialEvent) -> None:
+        os.write(results_fd, encode(one) + b"\n")
 
-    asyncio.run(run_trial(kind, properties, answer))
+    asyncio.run(run_trial(kind, properties, report))
 
 
 if __name__ == "__main__":

@@ -15,7 +15,7 @@ from quorate.model.records import Change, Position
 from quorate.model.resources.properties import PropertyValue
 from quorate.node.service.pacemaker_status import pacemaker_status
 from quorate.resource_host.lifecycle.program_reports import ProgramReports
-from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, json_answer, refusal
+from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, json_response, refusal
 
 NODE: Final = "node1"
 KEYS: Final = "/v1/keys"
@@ -31,13 +31,13 @@ class TrialCluster:
         self._properties = properties
         self._stored: dict[tuple[str, ...], ProgramAnswer] = {}
 
-    async def answer(self, request: ProgramRequest) -> ProgramAnswer:
+    async def handle(self, request: ProgramRequest) -> ProgramAnswer:
         """Handle a request. `GET /v1/stopping` blocks until the resource is about to stop."""
         match request.method, request.path:
             case "GET", "/v1/state":
                 names = {"cluster": "trial", "node": NODE, "group": "trial", "resource": "trial", "assignment": 1}
                 stopping = self.reports.stopping
-                return json_answer(
+                return json_response(
                     {**names, "lease_valid": True, "stopping": stopping, "properties": dict(self._properties)}
                 )
             case "GET", "/v1/pacemaker-status":
@@ -54,14 +54,16 @@ class TrialCluster:
                 pass
             case "GET", path if path == KEYS:
                 names_of_keys = [place[0].removeprefix(f"{KEYS}/") for place in self._stored if KEYS in place[0]]
-                return json_answer([name for name in names_of_keys if name.startswith(request.query.get("prefix", ""))])
+                return json_response(
+                    [name for name in names_of_keys if name.startswith(request.query.get("prefix", ""))]
+                )
             case method, path if path.startswith(STORED):
-                return self._answer_stored(method, request)
+                return self._handle_stored(method, request)
             case method, path:
                 return refusal(404, error("program_path_unknown", method=method, path=path))
         return DONE
 
-    def _answer_stored(self, method: str, request: ProgramRequest) -> ProgramAnswer:
+    def _handle_stored(self, method: str, request: ProgramRequest) -> ProgramAnswer:
         path = request.path.replace(KEYS, "values", 1) if request.sender == "type" else request.path
         place = (path, *(f"{name}={value}" for name, value in sorted(request.query.items())))
         name, current = request.path.rpartition("/")[2], self._stored.get(place)

@@ -41,7 +41,7 @@ class LabContext(RecordingContext):
         environment = {"QUORATE_TOKEN": "1", "QUORATE_RESOURCE": self.resource_id, "QUORATE_RESOURCE_NAME": self.name}
         environment["QUORATE_NODE"] = NODE
         self._cluster = TrialCluster(properties)
-        self.socket = ProgramSocket(Path("/run/quorate/trial.sock"), self._cluster.answer)
+        self.socket = ProgramSocket(Path("/run/quorate/trial.sock"), self._cluster.handle)
         self.processes = HostedProcesses(
             self.resource_id,
             launcher,
@@ -55,9 +55,9 @@ class LabContext(RecordingContext):
         self.addresses = HostedAddresses(self.resource_id, self.address_table, handles, self._lease_is_valid, self.log)
         self.units = HostedUnits(self.resource_id, handles, self._lease_is_valid)
         self.mounts = HostedMounts(
-            self.resource_id, handles, self._lease_is_valid, self.lines.append, self._cluster.answer
+            self.resource_id, handles, self._lease_is_valid, self.lines.append, self._cluster.handle
         )
-        self.stored_values = HostedValues(self._cluster.answer)
+        self.stored_values = HostedValues(self._cluster.handle)
         key = os.urandom(HEARTBEAT_KEY_BYTES)
         self.authority = DerivedAuthority(self.resource_id, NODE, lambda: key)
         self.reservations = HostedReservations(self.resource_id, self._lease_is_valid, self.lines.append)

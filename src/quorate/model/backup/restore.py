@@ -48,7 +48,7 @@ class RestoreItem(Value, frozen=True, kw_only=True):
     """The names of the fields that change."""
 
 
-class RestoreAnswer(Value, frozen=True, kw_only=True):
+class RestoreResult(Value, frozen=True, kw_only=True):
     """The result of a restore. With `preview`, it describes what the restore would do."""
 
     cluster: str

@@ -40,7 +40,7 @@ class WitnessedNode(Value, frozen=True, kw_only=True):
     """The SHA-256 of the node's public key. The witness host identifies the node by it."""
 
 
-class WitnessAnswer(Value, frozen=True, kw_only=True):
+class WitnessResponse(Value, frozen=True, kw_only=True):
     """The response to a new witness host: its certificate and the CA in PEM, but no secret of the cluster."""
 
     cluster_id: str

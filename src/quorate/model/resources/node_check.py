@@ -41,14 +41,14 @@ class NodeCheck(Value, frozen=True, kw_only=True):
     """
 
 
-class NodeAnswer(Value, frozen=True, kw_only=True):
+class PreflightResult(Value, frozen=True, kw_only=True):
     """One node's preflight results, or why it cannot use the resource type."""
 
     checks: tuple[NodeCheck, ...] = ()
     unusable: str = ""
 
 
-class NodeQuestion(Value, frozen=True, kw_only=True):
+class PreflightRequest(Value, frozen=True, kw_only=True):
     """A preflight request: a resource type and properties that a node checks without starting anything."""
 
     type: str

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.etcd.errors import EtcdError, NoAnswer, NotSent
+from quorate.adapters.etcd.errors import EtcdError, NoResponse, NotSent
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.core.member_timings import is_changing, wanted_election_ms
 from quorate.core.quorum.member_age import LogAhead, OlderLog
@@ -84,9 +84,9 @@ class MemberHealthTask:
         self._lost_changes = lost_changes
         self._health = MemberHealth()
         self._measure_at = 0.0
-        self._answers: tuple[int, ...] = ()
+        self._responses: tuple[int, ...] = ()
         """The cache revisions at the member's last two responses, if nothing has failed since."""
-        self._answered_at = 0.0
+        self._responded_at = 0.0
         self.trusted = True
         """True if the member's data has been compared since it started, or if it ran before this daemon started."""
         self._pid = 0
@@ -125,25 +125,25 @@ class MemberHealthTask:
             self._differs = self._age.problem()
             self._trust(False)
         elif self._is_quiet():
-            self._health.looked(self._now(), answered=True)
+            self._health.looked(self._now(), responded=True)
         else:
-            answers, self._answers = self._answers, ()
+            responses, self._responses = self._responses, ()
             try:
                 revision, pid = self._view.position.revision, self._pid
                 status = await self._etcd_client.status(endpoint)
                 if status.leader and pid == self._pid:
-                    self._answers, self._answered_at = (*answers[-1:], revision), self._now()
+                    self._responses, self._responded_at = (*responses[-1:], revision), self._now()
                 self._silent_from = None
                 self._age.looked(status.header.member_id, status.raftIndex, led=bool(status.leader))
-                self._health.looked(self._now(), answered=True)
+                self._health.looked(self._now(), responded=True)
                 if self._now() >= self._compare_at:
                     await self._compare(endpoint)
                 await self._measure(endpoint)
-            except (NotSent, NoAnswer):
-                self._health.looked(self._now(), answered=False)
+            except (NotSent, NoResponse):
+                self._health.looked(self._now(), responded=False)
                 await self._look_for_damage()
             except EtcdError:
-                self._health.looked(self._now(), answered=True)  # an error response, for example no leader
+                self._health.looked(self._now(), responded=True)  # an error response, for example no leader
         fails = self._health.fails(self._now()) or bool(self._differs)
         await self._write_report(bool(self._ports.port) or (bool(endpoint) and fails))
 
@@ -164,9 +164,9 @@ class MemberHealthTask:
         try:
             await self._etcd_client.status(endpoint)
         except EtcdError as problem:
-            self._health.looked(self._now(), answered=not isinstance(problem, NotSent | NoAnswer))
+            self._health.looked(self._now(), responded=not isinstance(problem, NotSent | NoResponse))
         else:
-            self._health.looked(self._now(), answered=True)
+            self._health.looked(self._now(), responded=True)
 
     def _is_quiet(self) -> bool:
         """Return True if the member's status cannot have changed, as far as this node can tell.
@@ -175,8 +175,8 @@ class MemberHealthTask:
         """
         context, revision = self._context, self._view.position.revision
         return (
-            self._answers == (revision, revision)
-            and self._now() < min(self._answered_at + QUIET_INTERVAL_S, self._compare_at)
+            self._responses == (revision, revision)
+            and self._now() < min(self._responded_at + QUIET_INTERVAL_S, self._compare_at)
             and context.cache_age_s() < CHECK_INTERVAL_S
             and not (context.report is None or context.report.silent)
         )
@@ -184,7 +184,7 @@ class MemberHealthTask:
     def process(self, pid: int) -> None:
         """Record the member's PID as reported by the sentinel; 0 if it is not running."""
         if pid != self._pid:
-            self._answers = ()
+            self._responses = ()
         if pid == 0:
             self._age.ended()
         if pid in {0, self._pid}:
@@ -281,7 +281,7 @@ class MemberHealthTask:
 
     def _election_ms(self, reported_ms: int) -> int:
         """Return the member's election timeout for the report. The next member restarts only when this one works."""
-        if not self._answers:
+        if not self._responses:
             return reported_ms
         found_ms = election_ms_of(self._pid)
         return found_ms if is_changing(self._view) or found_ms != wanted_election_ms(self._view) else 0

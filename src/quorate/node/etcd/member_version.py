@@ -43,8 +43,8 @@ class MemberVersionTask:
         self._context, self._view, self._member = context, context.view, member
         self._file: tuple[Path, int, int] | None = None
         """The path, inode and ctime of the binary whose version is known."""
-        self._look_at_s = self._ask_at_s = 0.0
-        self._asked_pid = 0
+        self._look_at_s = self._query_at_s = 0.0
+        self._queried_pid = 0
         """The PID of the member that last responded."""
         self._ended_pid = 0
         """The PID of the member whose restart this task has requested."""
@@ -72,11 +72,11 @@ class MemberVersionTask:
             with contextlib.suppress(EtcdMissing, OSError):  # a package is being replaced
                 await self._look_at_program()
             if self._is_unsettled():
-                self._ask_at_s = now_s
-        if context.cache_updated_at and (pid not in {0, self._asked_pid} or now_s >= self._ask_at_s):
-            self._ask_at_s = now_s + QUIET_INTERVAL_S
-            await self._ask_own_member(pid)
-            await self._ask_quorum_resource()
+                self._query_at_s = now_s
+        if context.cache_updated_at and (pid not in {0, self._queried_pid} or now_s >= self._query_at_s):
+            self._query_at_s = now_s + QUIET_INTERVAL_S
+            await self._query_own_member(pid)
+            await self._query_quorum_resource()
         if self._report.restarts and context.is_up() and software_of(self._view, context.node).etcd == self._report:
             await self._restart(pid)
         await self._save()
@@ -95,28 +95,28 @@ class MemberVersionTask:
             self._file = file
             self._tell(replace(self._report, installed=version))
 
-    async def _ask_own_member(self, pid: int) -> None:
+    async def _query_own_member(self, pid: int) -> None:
         client, endpoint = self._context.etcd_client, self._context.own_member_url()
         with contextlib.suppress(EtcdError):
             if endpoint and (await client.status(endpoint)).leader:
                 running, data = read_versions((await client.page(endpoint, "/version")).encode())
-                self._asked_pid = pid
+                self._queried_pid = pid
                 self._tell(replace(self._report, running=running, data=data))
 
-    async def _ask_quorum_resource(self) -> None:
+    async def _query_quorum_resource(self) -> None:
         context = self._context
         urls = [url for one in context.store_members if one.name == MEMBER_NAME for url in one.peerURLs]
         if urls and context.leads():
             async with contextlib.aclosing(Peers(await in_thread(tls_context, context.file_paths.pki))) as peers:
                 with contextlib.suppress(PeerUnreachable):
-                    if version := (await peers.ask(urls[0].removeprefix("https://"))).etcd:
+                    if version := (await peers.probe(urls[0].removeprefix("https://"))).etcd:
                         self._tell(replace(self._report, of_quorum_resource=version))
 
     async def _restart(self, pid: int) -> None:
         """Restart the member with the installed version, or cancel the restart. No other node upgrades meanwhile."""
         context, view, report = self._context, self._view, self._report
         has_member = bool(context.own_member_url())
-        if self._file is None or (has_member and (pid != self._asked_pid or pid == self._ended_pid)):
+        if self._file is None or (has_member and (pid != self._queried_pid or pid == self._ended_pid)):
             return  # the versions are not known yet, or the member is restarting
         may_restart = (
             has_member
@@ -127,7 +127,7 @@ class MemberVersionTask:
             and can_spare(view, context.node)
             and not is_changing(view)
             and not (context.report is None or context.report.silent)
-            and await self._do_others_answer()
+            and await self._do_others_respond()
         )
         if may_restart and self._member.start_existing(context.own_spec(), context.nodes()):
             log.info("upgrade", detail=f"the etcd member restarts with etcd {report.installed}")
@@ -137,7 +137,7 @@ class MemberVersionTask:
             self._ended_pid = 0
             self._tell(replace(report, restarts=False))
 
-    async def _do_others_answer(self) -> bool:
+    async def _do_others_respond(self) -> bool:
         """Query the other members directly. The store shows a member's failure only after 8 s."""
         try:
             urls = self._context.other_member_urls().values()

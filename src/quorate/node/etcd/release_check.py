@@ -25,7 +25,7 @@ from quorate.runtime.process_setup import etcd_environment
 ACCEPTED_RELEASES: Final = "3.4.21 or later of 3.4, 3.5.6 or later of 3.5, or 3.6"
 """The releases that `check_version` accepts, in words."""
 
-ANSWER_LIMIT_S: Final = 30.0
+VERSION_TIMEOUT_S: Final = 30.0
 """The timeout of `etcd --version`. It normally takes about 15 ms, but much longer while a machine boots."""
 
 
@@ -63,7 +63,7 @@ def check_etcd(settings: Settings, *, may_be_missing: bool = False) -> CheckedEt
         return CheckedEtcd(problems=(error("node_file_unsafe", where=binary, file=binary, reason=reason),))
     try:
         ended = ChildProgram(
-            (binary, "--version"), timeout_s=ANSWER_LIMIT_S, environment=etcd_environment(), is_urgent=True
+            (binary, "--version"), timeout_s=VERSION_TIMEOUT_S, environment=etcd_environment(), is_urgent=True
         ).run_blocking()
     except OSError:
         return CheckedEtcd(problems=(error("etcd_not_executable", where=binary, file=binary),))

@@ -33,18 +33,18 @@ PeerList = tuple[tuple[str, str], ...]
 
 
 async def settled_members(
-    ask: Callable[[], Awaitable[tuple[Member, ...]]], needed: Iterable[str], *, pause_s: float = PAUSE_S
+    fetch: Callable[[], Awaitable[tuple[Member, ...]]], needed: Iterable[str], *, pause_s: float = PAUSE_S
 ) -> tuple[Member, ...]:
-    """Poll `ask` until the member list is stable and has every needed peer URL, then return it.
+    """Poll `fetch` until the member list is stable and has every needed peer URL, then return it.
 
-    Cancel the call to give up. `ask` may raise PeerUnreachable while the member does not respond.
+    Cancel the call to give up. `fetch` may raise PeerUnreachable while the member does not respond.
     """
     wanted = frozenset(needed)
     previous: tuple[Member, ...] | None = None
     while True:
         found: tuple[Member, ...] | None = None
         with contextlib.suppress(PeerUnreachable):
-            found = await ask()
+            found = await fetch()
         if found is not None and found == previous and wanted <= {url for m in found for url in m.peerURLs}:
             return found
         previous = found

@@ -44,24 +44,24 @@ from quorate.node.log import log
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
-from quorate.schema.cluster import KeysAnswer
+from quorate.schema.cluster import KeysResponse
 
 CHECK_INTERVAL_S: Final = 0.3
 SILENT_S: Final = 3.0
 """After the store has not responded for this long, the node requests newer keys from other nodes."""
-ASKED_MOST: Final = 5
+MAX_QUERIED_NODES: Final = 5
 """The maximum number of nodes from which keys are requested concurrently."""
-ASK_S: Final = 2.0
+FETCH_INTERVAL_S: Final = 2.0
 """Seconds between requests for newer keys."""
-ASK_ANYWAY_EVERY: Final = 10
+FETCH_ANYWAY_EVERY: Final = 10
 """A node that hears most others requests keys only once in this many checks, because each request costs a handshake.
 
 Its keys are most likely the newest. But a majority of the voters can be a minority of the nodes."""
-ASK_ABSENT_S: Final = 5.0
+ABSENT_POLL_S: Final = 5.0
 """Seconds between requests for newer keys to the nodes that are down."""
-ANSWER_VALID_S: Final = 6.0
+RESPONSE_TTL_S: Final = 6.0
 """How long a node's response stays valid. Its keys change during a replacement."""
-FIRST_ANSWERS_S: Final = 1.5
+STARTUP_TIMEOUT_S: Final = 1.5
 """How long a starting node waits for the other nodes' responses before it takes part."""
 
 
@@ -71,16 +71,16 @@ class KeyReplacementTask:
     def __init__(
         self,
         context: NodeContext,
-        ask: Callable[[NodeSpec], Awaitable[KeysAnswer | None]],
+        fetch_keys: Callable[[NodeSpec], Awaitable[KeysResponse | None]],
         changed: Callable[[bool], Awaitable[None]],
         evicted: Callable[[EvictedNode], None],
-        asked: Callable[[], None] = lambda: None,
+        on_ready: Callable[[], None] = lambda: None,
     ) -> None:
-        """Set up the task. `ask` fetches the shared keys from another node.
+        """Set up the task. `fetch_keys` fetches the shared keys from another node.
 
         `changed` makes the node's processes use the key files. Its argument is True if the set of trusted CAs has
         changed, which requires a restart of the etcd member. `evicted` is called when most other nodes report that this
-        node was evicted. `asked` is called after the startup request for newer keys, when the node may take part in the
+        node was evicted. `on_ready` is called after the startup request for newer keys, when the node may take part in the
         cluster.
         """
         self._context = context
@@ -88,11 +88,11 @@ class KeyReplacementTask:
         self._store = context.store
         self._node = context.node
         self._directory = context.file_paths.pki
-        self._ask = ask
+        self._fetch_keys = fetch_keys
         self._changed = changed
         self._evicted = evicted
-        self._asked = asked
-        self._answers: dict[int, tuple[float, NodeKeys]] = {}
+        self._on_ready = on_ready
+        self._responses: dict[int, tuple[float, NodeKeys]] = {}
         """Each other node's last response with its keys, and when it arrived."""
         self._verified_revision = 0
         """The revision of the replacement up to which this node has checked that it missed no step."""
@@ -106,10 +106,10 @@ class KeyReplacementTask:
         """Periodically take this node's next step or fetch newer keys, until the task is cancelled."""
         with self._context.supervisor.contained("shared keys"), contextlib.suppress(OSError, ValueError, Damaged):
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(FIRST_ANSWERS_S):
+                async with asyncio.timeout(STARTUP_TIMEOUT_S):
                     await self._others()
             await self._take_newer(works=False)  # no timeout: all processes must get the same keys
-        self._asked()
+        self._on_ready()
         while True:
             silent = self._context.cache_age_s() >= SILENT_S
             try:
@@ -118,16 +118,16 @@ class KeyReplacementTask:
                 pass  # the next check tries again
             except (OSError, ValueError, Damaged) as problem:
                 log.retry("shared keys", detail=f"the shared keys cannot be replaced: {problem}")
-            await self._context.rest(ASK_S if silent else CHECK_INTERVAL_S)
+            await self._context.rest(FETCH_INTERVAL_S if silent else CHECK_INTERVAL_S)
 
-    async def ask_absent_nodes(self) -> None:
+    async def poll_absent_nodes(self) -> None:
         """Periodically request newer keys from the nodes that are down. Never returns.
 
         This is a separate loop because such a node can take many seconds to respond, which must not delay a
         replacement.
         """
         while True:
-            await asyncio.sleep(ASK_ABSENT_S)
+            await asyncio.sleep(ABSENT_POLL_S)
             with contextlib.suppress(OSError, ValueError, Damaged):
                 await self.check_absent_nodes()
 
@@ -146,7 +146,7 @@ class KeyReplacementTask:
         if silent:
             self._silent_checks += 1
             heard = {one.peer.node for one in self._context.heard() if not one.silent}
-            if 2 * len(heard) < len(self._context.nodes()) or self._silent_checks % ASK_ANYWAY_EVERY == 0:
+            if 2 * len(heard) < len(self._context.nodes()) or self._silent_checks % FETCH_ANYWAY_EVERY == 0:
                 await self._fetch()
             return
         if self._context.leads():
@@ -233,8 +233,8 @@ class KeyReplacementTask:
         ]
         if not nodes_with_keys:
             return await in_thread(key_files.make_keys, self._context.identity.cluster_id, change.number)
-        answers = await self._others(nodes_with_keys)
-        return next((one.coming for one in answers if one.coming and one.coming.number == change.number), None)
+        responses = await self._others(nodes_with_keys)
+        return next((one.coming for one in responses if one.coming and one.coming.number == change.number), None)
 
     def _statuses(self) -> dict[int, KeyStatus]:
         return {node: status.record for node, status in self._view.key_statuses.items()}
@@ -242,20 +242,22 @@ class KeyReplacementTask:
     async def _others(self, wanted: Iterable[int] | None = None) -> list[NodeKeys]:
         """Request the shared keys from the nodes in `wanted`, and return the keys of those that respond.
 
-        If `wanted` is None, query the next `ASKED_MOST` other nodes.
+        If `wanted` is None, query the next `MAX_QUERIED_NODES` other nodes.
         """
         others = [spec for spec in self._context.nodes() if spec.node != self._node]
         if wanted is None:
-            asked, rest = others[self._next :], others[: self._next]
-            asked = (asked + rest)[:ASKED_MOST]
-            self._next = (self._next + ASKED_MOST) % max(len(others), 1)
+            queried, rest = others[self._next :], others[: self._next]
+            queried = (queried + rest)[:MAX_QUERIED_NODES]
+            self._next = (self._next + MAX_QUERIED_NODES) % max(len(others), 1)
         else:
-            asked = [spec for spec in others if spec.node in set(wanted)]
+            queried = [spec for spec in others if spec.node in set(wanted)]
         now = boot_time_s()
-        self._answers = {node: one for node, one in self._answers.items() if one[0] > now - ANSWER_VALID_S}
-        answers = await asyncio.gather(*(self._ask_one(spec) for spec in asked))
-        held = [answer.held for answer in answers if answer is not None and answer.held is not None]
-        evictions = {spec.node: one.evicted for spec, one in zip(asked, answers, strict=True) if one and one.evicted}
+        self._responses = {node: one for node, one in self._responses.items() if one[0] > now - RESPONSE_TTL_S}
+        responses = await asyncio.gather(*(self._query_one(spec) for spec in queried))
+        held = [response.held for response in responses if response is not None and response.held is not None]
+        evictions = {
+            spec.node: one.evicted for spec, one in zip(queried, responses, strict=True) if one and one.evicted
+        }
         self._eviction_reports = {**self._eviction_reports, **evictions} if not held else {}
         if 2 * len(self._eviction_reports) > len(others):
             self._evicted(next(iter(self._eviction_reports.values())))
@@ -268,12 +270,12 @@ class KeyReplacementTask:
             )
         return held
 
-    async def _ask_one(self, spec: NodeSpec) -> KeysAnswer | None:
+    async def _query_one(self, spec: NodeSpec) -> KeysResponse | None:
         """Request one node's keys. Record its response immediately, even if other nodes are slow."""
-        answer = await self._ask(spec)
-        if answer is not None and answer.held is not None:
-            self._answers[spec.node] = boot_time_s(), answer.held
-        return answer
+        response = await self._fetch_keys(spec)
+        if response is not None and response.held is not None:
+            self._responses[spec.node] = boot_time_s(), response.held
+        return response
 
     async def _fetch(self, wanted: Iterable[int] | None = None, *, works: bool = False) -> None:
         """Fetch newer keys from another node, if this node was off during a replacement.
@@ -285,10 +287,10 @@ class KeyReplacementTask:
 
     async def _take_newer(self, *, works: bool) -> None:
         """Use newer keys that other nodes have sent. Raises OSError, ValueError and Damaged."""
-        if not self._answers:
+        if not self._responses:
             return
         held = await in_thread(key_files.read_keys, self._directory)
-        newer = {node: one for node, (_, one) in self._answers.items() if age(one) > age(held)}
+        newer = {node: one for node, (_, one) in self._responses.items() if age(one) > age(held)}
         if not newer:
             return  # the usual case; validating the responses would import a large library
         usable = await in_thread(_complete, newer)
@@ -315,13 +317,13 @@ class KeyReplacementTask:
         await self._changed(_accepted(before) != _accepted(after))
 
 
-def _complete(answers: Mapping[int, NodeKeys]) -> dict[int, NodeKeys]:
-    return {node: one for node, one in answers.items() if key_files.is_complete(one)}
+def _complete(responses: Mapping[int, NodeKeys]) -> dict[int, NodeKeys]:
+    return {node: one for node, one in responses.items() if key_files.is_complete(one)}
 
 
-def _newest(answers: Iterable[NodeKeys], held: NodeKeys) -> NodeKeys | None:
-    """Return the newest keys in `answers`, or None if the keys of this node are just as new."""
-    found = max(answers, key=age, default=None)
+def _newest(responses: Iterable[NodeKeys], held: NodeKeys) -> NodeKeys | None:
+    """Return the newest keys in `responses`, or None if the keys of this node are just as new."""
+    found = max(responses, key=age, default=None)
     return found if found is not None and age(found) > age(held) else None
 
 

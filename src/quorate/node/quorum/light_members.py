@@ -129,9 +129,9 @@ class LightMembers:
             and (self._written_with_both is None or self._written_with_both[0] != pair.ids)
         ):
             guard = Unchanged(keys.member(context.node), member.revision)
-            answered = await context.store.commit([guard], [Put(keys.status(context.node, "quorum"), encode(status))])
-            if answered.succeeded:
-                self._written_with_both = (pair.ids, answered.position.revision)
+            result = await context.store.commit([guard], [Put(keys.status(context.node, "quorum"), encode(status))])
+            if result.succeeded:
+                self._written_with_both = (pair.ids, result.position.revision)
 
     def is_confirmed(self, pair: MemberPair) -> bool:
         """Return True if both members have every change so far, and no change of votes is pending.

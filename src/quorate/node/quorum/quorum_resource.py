@@ -136,7 +136,7 @@ class QuorumResourceTask:
                     self._holder_changed()
                 await self.witness.check(self._context.quorum_spec)
                 await self._report()
-                await self._ask_progress()
+                await self._poll_progress()
                 self._woken.clear()
                 if self._running is None and not self._context.quorum_spec.kind:
                     await self._context.rest(NO_STORAGE_PAUSE_S)
@@ -324,7 +324,7 @@ class QuorumResourceTask:
         if committed.succeeded:
             self._last_report = status
 
-    async def _ask_progress(self) -> None:
+    async def _poll_progress(self) -> None:
         context = self._context
         if not self.storage_status.runs or boot_time_s() < self._progress_at:
             return

@@ -60,7 +60,7 @@ class WitnessCheck:
         self._next_check_at = now + CHECK_INTERVAL_S
         self._peers = self._peers or Peers(tls_context(self._file_paths.pki))
         try:
-            answer = await self._peers.ask(spec.path)
+            response = await self._peers.probe(spec.path)
         except PeerUnreachable as problem:
             await self.aclose()  # the keys may have been replaced, so read them again at the next attempt
             self._missed += 1
@@ -71,15 +71,15 @@ class WitnessCheck:
                 )
             return
         self._missed = 0
-        end = (await in_thread(read_certificate, answer.certificate)).expires_at  # may import a large library
+        end = (await in_thread(read_certificate, response.certificate)).expires_at  # may import a large library
         expires_soon = (end - dt.datetime.now(dt.UTC)).days < WARN_DAYS
         self.problem = warning("witness_certificate_expires", where="quorum", at=end.date()) if expires_soon else None
         # If the witness host has no member yet, or has lost its data, it reports that itself.
         self.storage_status = StorageProcessStatus(
             reached=True,
-            runs=answer.runs,
-            lacks_data=answer.lacks_data_of(spec.member),
-            problem=answer.witness_message,
+            runs=response.runs,
+            lacks_data=response.lacks_data_of(spec.member),
+            problem=response.witness_message,
         )
 
 
@@ -87,7 +87,7 @@ async def witness_problems(file_paths: FilePaths, address: str) -> tuple[Problem
     """Return why this address cannot be the cluster's witness host, as seen from this node."""
     async with contextlib.aclosing(Peers(tls_context(file_paths.pki))) as peers:
         try:
-            await peers.ask(address)
+            await peers.probe(address)
         except PeerUnreachable as problem:
             return (error("witness_unreachable", where="witness", address=address, problem=problem),)
     return ()

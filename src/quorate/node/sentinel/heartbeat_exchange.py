@@ -64,9 +64,9 @@ class HeartbeatExchange:
             node, network, message, self.sessions.address(node, network, now), large=True, can_wait=True, rests=rests
         )
 
-    def answer(self, frame: Frame, network: str, message: Heartbeat, *, refused: bool) -> Frame:
+    def reply_frame(self, frame: Frame, network: str, message: Heartbeat, *, refused: bool) -> Frame:
         """Return the reply to `frame`, which lets its sender prove liveness or learn that it is refused."""
-        envelope = self.sessions.answer(frame.envelope, frame.message.sent_at)
+        envelope = self.sessions.reply_envelope(frame.envelope, frame.message.sent_at)
         return self._frame(frame.message.sender.node, network, message, envelope)._replace(refused=refused)
 
     def _frame(

@@ -240,9 +240,9 @@ class HeartbeatSockets:
             datagram = bytes(memoryview(self._buffer)[:size])
             frame = self._unsealed(datagram)
             if frame is None:
-                if answer := probe_permit.answer_to(datagram, self._keys):
+                if reply := probe_permit.reply_to(datagram, self._keys):
                     with contextlib.suppress(OSError):
-                        sock.sendto(answer, source)
+                        sock.sendto(reply, source)
                 continue
             network = self._networks.get(address)
             # If this machine also has the address of another node, a datagram to that node comes back to this machine.

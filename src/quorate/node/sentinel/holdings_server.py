@@ -85,8 +85,8 @@ class HandlesServer:
     def _read(self, connection: socket.socket, splitter: messages.LineSplitter) -> None:
         try:
             data = connection.recv(1 << 16)
-            if answers := self._answer_all(splitter.feed(data), _process_of(connection)) if data else []:
-                connection.sendall(b"".join(map(messages.encode, answers)))
+            if responses := self._respond_to_all(splitter.feed(data), _process_of(connection)) if data else []:
+                connection.sendall(b"".join(map(messages.encode, responses)))
         except (OSError, messages.BadHandleMessage):
             data = b""
         if not data:
@@ -94,16 +94,16 @@ class HandlesServer:
             self._selector.unregister(connection)
             connection.close()
 
-    def _answer_all(self, received: list[messages.HoldingMessage], process: int) -> list[messages.Answer]:
+    def _respond_to_all(self, received: list[messages.HoldingMessage], process: int) -> list[messages.Answer]:
         """Respond to all requests that arrived together, and write the list of handles only once."""
         try:
             with self.handles.written_once():
-                return [answer for message in received if (answer := self._answer(message, process)) is not None]
+                return [response for message in received if (response := self._respond(message, process)) is not None]
         except OSError as problem:
-            asked = [message for message in received if isinstance(message, messages.Register | messages.Release)]
-            return [messages.Answer(message.request_id, granted=False, detail=str(problem)) for message in asked]
+            requests = [message for message in received if isinstance(message, messages.Register | messages.Release)]
+            return [messages.Answer(message.request_id, granted=False, detail=str(problem)) for message in requests]
 
-    def _answer(self, message: messages.HoldingMessage, process: int) -> messages.Answer | None:
+    def _respond(self, message: messages.HoldingMessage, process: int) -> messages.Answer | None:
         match message:
             case messages.Register(request_id=request, host=host, resource_id=resource, holding=handle):
                 if not self._lease_is_valid():

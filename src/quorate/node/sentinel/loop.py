@@ -217,20 +217,20 @@ class SentinelLoop:
         match frame.message:
             case Heartbeat() as heartbeat:
                 self._receive_heartbeat(network, frame, heartbeat, now)
-            case Acknowledgement() as answer if self.exchange.acknowledgement(frame, answer, network):
-                self._acknowledged(answer, now)
+            case Acknowledgement() as reply if self.exchange.acknowledgement(frame, reply, network):
+                self._acknowledged(reply, now)
             case _:
                 pass
 
-    def _acknowledged(self, answer: Acknowledgement, now: float) -> None:
-        node = answer.sender.node
-        self._acknowledged_at[node] = max(self._acknowledged_at.get(node, 0.0), answer.sent_at)
-        first = self.lease.acknowledged_since(answer.sender) == 0.0
+    def _acknowledged(self, reply: Acknowledgement, now: float) -> None:
+        node = reply.sender.node
+        self._acknowledged_at[node] = max(self._acknowledged_at.get(node, 0.0), reply.sent_at)
+        first = self.lease.acknowledged_since(reply.sender) == 0.0
         acting = self.lease.acting(now)
         reported_late = self._reported_at >= self._renewal_due_at()
-        effects = self.lease.acknowledged(answer, now)
+        effects = self.lease.acknowledged(reply, now)
         self._outputs += effects
-        acknowledged_first = first and self.lease.acknowledged_since(answer.sender)
+        acknowledged_first = first and self.lease.acknowledged_since(reply.sender)
         if acknowledged_first or acting != self.lease.acting(now) or (effects and reported_late):
             self._report(now)
 
@@ -238,10 +238,10 @@ class SentinelLoop:
         node = heartbeat.sender.node
         timeout_s = self.paces.of(node).suspicion_s
         receipt = self.exchange.heartbeat(frame, heartbeat, network, now, timeout_s)
-        if receipt.answer:
+        if receipt.needs_reply:
             own = self._heartbeat(self._serials.get(node, 0), now)
-            answer = self.exchange.answer(frame, network, own, refused=receipt.refused)
-            self._outputs.append(Send(node, network, answer))
+            reply = self.exchange.reply_frame(frame, network, own, refused=receipt.refused)
+            self._outputs.append(Send(node, network, reply))
         if not receipt.proves_peer_alive:
             self.resting.wake(node, now)  # the peer may need a newer heartbeat to echo
             return
@@ -256,8 +256,8 @@ class SentinelLoop:
                 self._acknowledged(contained, now)
         acknowledgement = None if frame.can_wait else self.lease.acknowledge(heartbeat, now)
         if acknowledgement is not None:
-            answer = self.exchange.acknowledgement_frame(node, network, acknowledgement, now)
-            self._outputs.append(Send(node, network, answer))
+            reply = self.exchange.acknowledgement_frame(node, network, acknowledgement, now)
+            self._outputs.append(Send(node, network, reply))
         if self.resting.allows(self.lease.order, heartbeat.sender):
             # The next report carries the changes. After a fault every node has some, and each report covers all nodes.
             self._let_rest(network, frame, heartbeat, now)

@@ -51,7 +51,7 @@ class NextProgram:
         options: Mapping[str, object],
         selector: selectors.BaseSelector,
         state: Callable[[], HandOver | None],
-        answer: Callable[[channel.StateCopied], None],
+        respond: Callable[[channel.StateCopied], None],
         stand_in: Callable[[], None],
     ) -> None:
         self.wanted: channel.ReplaceProgram | None = None
@@ -60,21 +60,21 @@ class NextProgram:
         self._options = options
         self._selector = selector
         self._state = state
-        self._answer = answer
+        self._respond = respond
         self._stand_in = stand_in
 
     def save_state(self) -> None:
         """Write the current state to the hand-over file, for a dry run of the new release."""
         state = self._state()
         if state is None:
-            self._answer(channel.StateCopied("the sentinel is killing processes or removing addresses right now"))
+            self._respond(channel.StateCopied("the sentinel is killing processes or removing addresses right now"))
             return
         try:
             self._write(state)
         except OSError as problem:
-            self._answer(channel.StateCopied(f"the state of the sentinel cannot be written: {problem}"))
+            self._respond(channel.StateCopied(f"the state of the sentinel cannot be written: {problem}"))
         else:
-            self._answer(channel.StateCopied())
+            self._respond(channel.StateCopied())
 
     def execute_wanted(self) -> None:
         """Re-execute this process if that was requested.
@@ -124,7 +124,7 @@ class NextProgram:
         own.close()
         of_next.close()
         log(f"the sentinel keeps its program: {why}")
-        self._answer(channel.StateCopied(why))
+        self._respond(channel.StateCopied(why))
         return None
 
     def _hand_over(self, request: str, next_program: socket.socket) -> None:
@@ -164,8 +164,8 @@ def take_over(file_paths: FilePaths, descriptor: int) -> HandOver:
     """
     with socket.socket(fileno=descriptor) as stand_in:
         stand_in.sendall(READY)
-        answer, sockets, _, _ = socket.recv_fds(stand_in, len(DONE), hand_over.SOCKETS_LIMIT)
-    if answer != DONE:
+        reply, sockets, _, _ = socket.recv_fds(stand_in, len(DONE), hand_over.SOCKETS_LIMIT)
+    if reply != DONE:
         raise BadHandOver("the previous program has exited")
     for one in sockets:
         os.set_inheritable(one, False)

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from quorate.control.execution.context import CacheChanges
     from quorate.control.execution.resource_types import TypeCatalogue
 
-ASK_AGAIN_S = 0.3
+RETRY_INTERVAL_S = 0.3
 STORAGE_TIMEOUT_S = 5.0
 """How long to wait for a quorum storage to respond. Slower storage counts as unfit."""
 
@@ -82,7 +82,7 @@ class ApiContext:
         self._stop_node = stop_node
         self.control = hosts.control
         self.newest_witness_log = SeenWitnessLog(context.file_paths.seen_witness_log).newest
-        self.check_node = NodeChecks().answer
+        self.check_node = NodeChecks().run
         self.workers = {name: WorkerProcess(name, limits) for name, limits in LIMITS.items()}
         self.plan_lock = asyncio.Lock()
         self._support = SupportData(context.file_paths, context.view, secret_keys, self.workers["logs"])
@@ -170,7 +170,7 @@ class ApiContext:
                         return durations(await self._context.etcd_client.page(endpoint, "/metrics"))
                     except EtcdError as problem:
                         log.info("validation", detail=f"the etcd member did not tell its speed: {problem!r}")
-                    await asyncio.sleep(ASK_AGAIN_S)
+                    await asyncio.sleep(RETRY_INTERVAL_S)
         return None
 
     def votes_waiting(self) -> str:

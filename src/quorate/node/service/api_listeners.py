@@ -23,7 +23,7 @@ from quorate.node.log import log
 from quorate.node.service.api_context import ApiContext
 from quorate.node.service.run_loop import RunLoop
 from quorate.runtime.threads import in_thread
-from quorate.schema.cluster import KeysAnswer
+from quorate.schema.cluster import KeysResponse
 from quorate.wire.sentinel_channel import RunConsole
 
 if TYPE_CHECKING:
@@ -158,7 +158,7 @@ class ApiListeners:
             self._server.certificate_renewed()
             self._run_loop.supervise("API", lambda: self._open_console(self._own_addresses, "node"))
 
-    async def ask_keys(self, node: NodeSpec) -> KeysAnswer | None:
+    async def fetch_keys(self, node: NodeSpec) -> KeysResponse | None:
         """Request the shared keys from another node. This works even before this node's API has started.
 
         Return None if the other node does not respond, or does not know this node.
@@ -167,9 +167,9 @@ class ApiListeners:
             forwarder_type = await in_thread(_load_forwarder)
             directory = self._context.file_paths.pki
             self._forwarder = forwarder_type((directory / "node.pem", directory / "node.key"), self._api.paths)
-        answer = await self._forwarder.ask(node, "/v1/keys", None)
+        response = await self._forwarder.query(node, "/v1/keys", None)
         try:
-            return decode(answer, KeysAnswer, node.name) if answer is not None else None
+            return decode(response, KeysResponse, node.name) if response is not None else None
         except Damaged:
             return None
 

@@ -80,7 +80,7 @@ class BackgroundTasks:
         quorum: QuorumResourceTask,
         is_stopping: Callable[[], bool],
     ) -> None:
-        def keys_asked() -> None:
+        def on_keys_ready() -> None:
             decisions.wait_for_keys(known=True)
             run_loop.step_soon()
 
@@ -116,10 +116,10 @@ class BackgroundTasks:
         self.member_age = MemberAge(context, self._is_ahead, self._is_listed)
         self.shared_keys = KeyReplacementTask(
             context,
-            listeners.ask_keys,
+            listeners.fetch_keys,
             KeyActivation(context, listeners.certificate_renewed, quorum.use_new_authorities).changed,
             own_eviction.evicted,
-            keys_asked,
+            on_keys_ready,
         )
         decisions.wait_for_keys(known=False)
         self.ports = PortCheck(context)
@@ -210,7 +210,7 @@ class BackgroundTasks:
             "backups": self.backups.run,
             "certificate renewal": self.certificate.run,
             "cluster certificate": self.cluster_certificate.run,
-            "keys of absent nodes": self.shared_keys.ask_absent_nodes,
+            "keys of absent nodes": self.shared_keys.poll_absent_nodes,
             "local copy": self.store_snapshot.run,
             "read position": self.read_position.run,
             "evictions": self.evictions.run,

@@ -260,12 +260,12 @@ class HostConnection:
         opened = open_message(spec, self._find_related_names(spec)) if spec is not None else None
         self._write(channel.Search(request, resource, opened, may_stop))
         try:
-            answer = await self._searches[request]
+            response = await self._searches[request]
         finally:
             del self._searches[request]
-        if answer.problem:
-            return f"the cluster has started it there earlier, and cannot stop it: {answer.problem}"
-        return answer.body if isinstance(answer.body, str) else None
+        if response.problem:
+            return f"the cluster has started it there earlier, and cannot stop it: {response.problem}"
+        return response.body if isinstance(response.body, str) else None
 
     async def control(self, resource: str, verb: str, body: channel.Json) -> channel.ControlAnswer:
         """Run a type-specific operation on a resource, and return its response."""

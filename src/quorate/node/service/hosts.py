@@ -76,7 +76,7 @@ class HostConnections:
         self._group: asyncio.TaskGroup | None = None
         self.save_last_changes: Callable[[ResourceSpec], Awaitable[None]] | None = None
         """The hook that saves a stopped resource's checkpoints before its stop is reported."""
-        self.answer_program: Callable[[str, RequestToCluster], Awaitable[ProgramAnswer | None]] | None = None
+        self.handle_program_request: Callable[[str, RequestToCluster], Awaitable[ProgramAnswer | None]] | None = None
         """The handler of programs' requests. It gets the name of the program's resource host."""
         self.locks = ProgramLocks()
         self._delayed_reports: dict[str, object] = {}
@@ -321,11 +321,11 @@ class HostConnections:
             report()
 
     def _requested(self, host: str, message: RequestToCluster, reply: Callable[[RequestAnswer], None]) -> None:
-        async def answer() -> None:
-            assert self.answer_program is not None
-            reply(RequestAnswer(message.request_id, await self.answer_program(host, message)))
+        async def respond() -> None:
+            assert self.handle_program_request is not None
+            reply(RequestAnswer(message.request_id, await self.handle_program_request(host, message)))
 
-        _ = self._spawn(answer(), f"request of {message.resource_id}")
+        _ = self._spawn(respond(), f"request of {message.resource_id}")
 
     def all_reported(self) -> bool:
         """Return True if every host has reported all its resources.

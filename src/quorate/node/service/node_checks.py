@@ -9,7 +9,7 @@ import asyncio
 from typing import Final
 
 from quorate.model.base import Damaged, decode, encode
-from quorate.model.resources.node_check import LONG_PREFLIGHT_TIMEOUT_S, NodeAnswer, NodeQuestion
+from quorate.model.resources.node_check import LONG_PREFLIGHT_TIMEOUT_S, PreflightRequest, PreflightResult
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.own_programs import python_module
 from quorate.runtime.process_setup import quorate_environment
@@ -26,15 +26,15 @@ class NodeChecks:
         self._timeout_s = timeout_s
         self._slots = asyncio.Semaphore(MAX_PROCESSES)
 
-    async def answer(self, question: NodeQuestion) -> NodeAnswer | None:
+    async def run(self, request: PreflightRequest) -> PreflightResult | None:
         """Run the resource type's check and return its response, or None on a timeout."""
         words = python_module("quorate.resource_host.node_check")
-        timeout_s = LONG_PREFLIGHT_TIMEOUT_S if question.is_patient else self._timeout_s
+        timeout_s = LONG_PREFLIGHT_TIMEOUT_S if request.is_patient else self._timeout_s
         program = ChildProgram(
-            words, timeout_s=timeout_s, input=encode(question), errors="dropped", environment=quorate_environment()
+            words, timeout_s=timeout_s, input=encode(request), errors="dropped", environment=quorate_environment()
         )
         try:
             async with asyncio.timeout(timeout_s), self._slots:
-                return decode((await program.run()).output, NodeAnswer, "answer")
+                return decode((await program.run()).output, PreflightResult, "answer")
         except (TimeoutError, OSError, Damaged):
             return None

@@ -91,8 +91,8 @@ class NodeProblems(LocalValue):
         )
         if forcing is not None and lease_over and not lost:
             remedy = f"{remedy}. {remedy_by_force(forcing, nodes)}"
-        has_answered = bool(context.cache_updated_at)
-        return silence_problem(context.cache_age_s(), lease_over=lease_over, has_answered=has_answered, remedy=remedy)
+        has_responded = bool(context.cache_updated_at)
+        return silence_problem(context.cache_age_s(), lease_over=lease_over, has_responded=has_responded, remedy=remedy)
 
     def _clock(self) -> Problem | None:
         """Return a problem if this node's clock is why the store does not respond."""

@@ -52,18 +52,18 @@ class ProgramRequests:
         self._keys = GroupKeys(context)
         self._threads = Pool(THREADS)
 
-    async def answer(self, host: str, message: RequestToCluster) -> ProgramAnswer | None:
+    async def handle(self, host: str, message: RequestToCluster) -> ProgramAnswer | None:
         """Return the response, or None if the resource host should retry soon."""
         try:
             with belonging_to(self._threads):
-                return await self._answer(host, message)
+                return await self._handle(host, message)
         except (StoreError, Damaged, TimeoutError) as problem:
             return refusal(503, error("program_database_silent", problem=str(problem) or "it does not respond in time"))
         except Exception as fault:  # noqa: BLE001 - a request of a program must not end the service
             log.warning("program request", detail=f"{message.request.method} {message.request.path}: {fault!r}")
             return refusal(500, error("program_database_silent", problem=repr(fault)))
 
-    async def _answer(self, host: str, message: RequestToCluster) -> ProgramAnswer | None:
+    async def _handle(self, host: str, message: RequestToCluster) -> ProgramAnswer | None:
         if message.request.method == "DELETE" and message.request.path.startswith(LOCKS):
             # A resource host also sends this after a resource has stopped, when its assignment is often over.
             self._locks.release(host, message.resource_id, _lock_name(message))
@@ -77,7 +77,7 @@ class ProgramRequests:
         if message.token != assignment.record.number and not (stands_by and _is_open_to_standbys(message)):
             return None
         if message.request.path.startswith(LOCKS):
-            return self._answer_lock(host, message) if self._locks_known() else None
+            return self._handle_lock(host, message) if self._locks_known() else None
         async with asyncio.timeout(TIMEOUT_S):
             if message.request.path == STATUS:
                 from quorate.node.service.pacemaker_status import pacemaker_status  # few nodes have OCF agents
@@ -87,15 +87,15 @@ class ProgramRequests:
                 # Reading an OCF agent's type for the first time can be slow.
                 primaries = await in_thread(self._primaries, tuple(view.resources_of[group].values()))
                 return ProgramAnswer(body=pacemaker_status(view, group, primaries))
-            answer = self._keys.answer
+            handler = self._keys.handle
             if message.request.path.startswith(ATTRIBUTES):
-                answer = functools.partial(self._keys.answer_attribute, stands_by=stands_by)
+                handler = functools.partial(self._keys.handle_attribute, stands_by=stands_by)
             while True:
                 try:
                     if message.request.path == DISKS:
                         disks = decode(message.request.body, dict[str, str], "disks")
                         return await claim_disks(self._context, message.resource_id, disks)
-                    return await answer(message.resource_id, message.request, message.request_id)
+                    return await handler(message.resource_id, message.request, message.request_id)
                 except StoreUnavailable:
                     await asyncio.sleep(RETRY_S)
 
@@ -109,7 +109,7 @@ class ProgramRequests:
                 found.add(spec.id)
         return frozenset(found)
 
-    def _answer_lock(self, host: str, message: RequestToCluster) -> ProgramAnswer:
+    def _handle_lock(self, host: str, message: RequestToCluster) -> ProgramAnswer:
         resource, method = message.resource_id, message.request.method
         name = _lock_name(message)
         if method != "PUT":

@@ -32,41 +32,41 @@ class InstalledTypes:
     """
 
     def __init__(self) -> None:
-        self._answers: dict[str, Manifest | str] = {}
+        self._manifests: dict[str, Manifest | str] = {}
         """The manifest of each type that was read, or why this node cannot use the type."""
-        self._code_answers: dict[tuple[str, str], Manifest | str] = {}
+        self._code_manifests: dict[tuple[str, str], Manifest | str] = {}
         """The same for code submitted for registration, by name and version."""
 
     def find(self, type_name: str) -> Manifest | None:
         """Return a type's manifest, or None if this node cannot use it. Read the type only on a cache miss."""
-        if type_name not in self._answers:
+        if type_name not in self._manifests:
             self.why_unusable(type_name)
-        answer = self._answers[type_name]
-        return answer if isinstance(answer, Manifest) else None
+        result = self._manifests[type_name]
+        return result if isinstance(result, Manifest) else None
 
     def why_unusable(self, type_name: str) -> str:
         """Read a type. Return why this node cannot use it, or "" if it can. This can take seconds."""
         if not is_in_event_loop() or not is_read_by_program(type_name):
             try:
-                self._answers[type_name] = find_manifest(type_name)
+                self._manifests[type_name] = find_manifest(type_name)
             except UnknownType as problem:
-                self._answers[type_name] = str(problem)
-        elif type_name not in self._answers:
+                self._manifests[type_name] = str(problem)
+        elif type_name not in self._manifests:
             raise TypeNotRead(type_name)
-        answer = self._answers[type_name]
-        return "" if isinstance(answer, Manifest) else answer
+        result = self._manifests[type_name]
+        return "" if isinstance(result, Manifest) else result
 
     def read_code(self, type_name: str, code: str) -> Manifest | str:
         """Return the manifest in a type's code, or why this node cannot use it. In a thread, bypass the cache."""
         key = type_name, version_of(code.encode())
         if not is_in_event_loop():
             try:
-                self._code_answers[key] = read_manifest_of_code(type_name, code)
+                self._code_manifests[key] = read_manifest_of_code(type_name, code)
             except TypeUnusable as problem:
-                self._code_answers[key] = str(problem)
-        elif key not in self._code_answers:
+                self._code_manifests[key] = str(problem)
+        elif key not in self._code_manifests:
             raise TypeNotRead(type_name, code)
-        return self._code_answers[key]
+        return self._code_manifests[key]
 
     def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Violation | None:
         """Return why a type rejects these properties, or None.

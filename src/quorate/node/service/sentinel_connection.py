@@ -91,7 +91,7 @@ class SentinelMessages(LocalValue):
                 case channel.StopNode():
                     self.run_loop.spawn(self.shutdown.run())
                 case channel.StateCopied():
-                    self.upgrade.answered(message)
+                    self.upgrade.on_response(message)
                 case channel.Processes(running=running, request=request, cannot_suspend=why):
                     membership = self.context.membership
                     membership.software = replace(membership.software, cannot_suspend=why)

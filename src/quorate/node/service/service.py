@@ -118,9 +118,9 @@ class Daemon:
             quorum=self._quorum,
         )
         self._hosts.save_last_changes = self._background.checkpoints.save_last_changes
-        self._hosts.answer_program = ProgramRequests(
+        self._hosts.handle_program_request = ProgramRequests(
             context, api.types, self._hosts.locks, self._hosts.all_reported
-        ).answer
+        ).handle
         age = self._background.member_age
         self._member = LocalMember(
             context, may_vote=self._votes.may_vote, may_start=age.may_start, on_archived=age.member_removed

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 START_TIMEOUT_S: Final = 60.0
 """The timeout for the new release to import its code and read this node's files."""
-ANSWER_LIMIT_S: Final = 5.0
+RESPONSE_TIMEOUT_S: Final = 5.0
 """The timeout for the sentinel to save its state."""
 REPLACEMENT_TIMEOUT_S: Final = 60.0
 """The timeout for the new release's sentinel and daemon to take over from this daemon."""
@@ -65,7 +65,7 @@ class UpgradeTask:
         self._context = context
         self._api = api
         self._tried_version = ""
-        self._answer: asyncio.Future[StateCopied] | None = None
+        self._response: asyncio.Future[StateCopied] | None = None
 
     def replaced(self, request: str) -> None:
         """Record that the sentinel has re-executed itself for this request."""
@@ -80,10 +80,10 @@ class UpgradeTask:
             software = self._context.membership.software
             self._context.membership.software = replace(software, etcd=replace(software.etcd, restarts=True))
 
-    def answered(self, answer: StateCopied) -> None:
+    def on_response(self, response: StateCopied) -> None:
         """Deliver the sentinel's response to the waiting request."""
-        if self._answer is not None and not self._answer.done():
-            self._answer.set_result(answer)
+        if self._response is not None and not self._response.done():
+            self._response.set_result(response)
 
     async def run(self) -> None:
         """Execute each request when it is this node's turn. Never returns."""
@@ -122,7 +122,7 @@ class UpgradeTask:
             log.info("upgrade", detail=f"this node tries to continue with {python}", operation=request)
             await self._try_programs(python)
             await self._try_state(python)
-            why = (await self._ask(ReplaceProgram(python, request), REPLACEMENT_TIMEOUT_S)).problem
+            why = (await self._call_sentinel(ReplaceProgram(python, request), REPLACEMENT_TIMEOUT_S)).problem
         except Refusal as refusal:
             why = str(refusal)
         log.warning("upgrade", detail=f"this node keeps its release: {why}", operation=request)
@@ -144,18 +144,20 @@ class UpgradeTask:
 
     async def _try_state(self, python: str) -> None:
         """Have the new release resume from a copy of the sentinel's state. Raises Refusal."""
-        answer = await self._ask(CopyState())
-        if answer.problem:
-            raise Refusal(answer.problem)
+        response = await self._call_sentinel(CopyState())
+        if response.problem:
+            raise Refusal(response.problem)
         await _run(python, START_TIMEOUT_S, *await in_thread(_trial))
 
-    async def _ask(self, message: CopyState | ReplaceProgram, timeout_s: float = ANSWER_LIMIT_S) -> StateCopied:
+    async def _call_sentinel(
+        self, message: CopyState | ReplaceProgram, timeout_s: float = RESPONSE_TIMEOUT_S
+    ) -> StateCopied:
         """Send a message to the sentinel, and return its response. Raises Refusal."""
-        self._answer = asyncio.get_running_loop().create_future()
+        self._response = asyncio.get_running_loop().create_future()
         self._context.send_to_sentinel(message)
         try:
             async with asyncio.timeout(timeout_s):
-                return await self._answer
+                return await self._response
         except TimeoutError:
             raise Refusal(f"nothing took over from this daemon within {timeout_s:.0f} s") from None
 

@@ -18,7 +18,7 @@ from quorate.adapters import pki
 from quorate.control.execution.names import name_problems
 from quorate.files import key_names
 from quorate.model.base import LocalValue
-from quorate.model.enrolment import EnrolmentAnswer, EnrolmentRequest
+from quorate.model.enrolment import EnrolmentRequest, EnrolmentResponse
 from quorate.model.problems import Problem, Refused, error, has_errors, quoted
 from quorate.model.versions import LOWEST_RELEASE, RELEASE
 from quorate.node.config.identity import Identity, SavedCluster
@@ -43,13 +43,13 @@ class SetupOptions(LocalValue):
     """All addresses of this machine."""
 
 
-Enrol = Callable[[JoinToken, EnrolmentRequest], EnrolmentAnswer]
+Enrol = Callable[[JoinToken, EnrolmentRequest], EnrolmentResponse]
 """A function that sends the join request to the cluster and returns the response.
 
 It raises Refused if the cluster rejects the request. After any other error, the request is safe to retry."""
 
 
-def join_cluster(file_paths: FilePaths, options: SetupOptions, enrol: Enrol) -> EnrolmentAnswer:
+def join_cluster(file_paths: FilePaths, options: SetupOptions, enrol: Enrol) -> EnrolmentResponse:
     """Make this machine a node of an existing cluster. Raises Refused with all problems, and the errors of `enrol`."""
     ports, port_problems = chosen_ports(file_paths, options.ports)
     problems = machine_problems(file_paths) + port_problems + name_problems(options.node_name, "node_name", host=True)
@@ -78,22 +78,24 @@ def join_cluster(file_paths: FilePaths, options: SetupOptions, enrol: Enrol) -> 
         time_s=time.time(),  # noqa: TID251 - certificates depend on this clock
     )
     try:
-        answer = enrol(token, request)
+        response = enrol(token, request)
     except Refused:
         shutil.rmtree(directory, ignore_errors=True)
         raise
-    _install(file_paths, answer, key, ports)
+    _install(file_paths, response, key, ports)
     shutil.rmtree(directory, ignore_errors=True)
-    return answer
+    return response
 
 
-def _install(file_paths: FilePaths, answer: EnrolmentAnswer, key: bytes, ports: Mapping[str, int]) -> None:
-    if not pki.matches(answer.credentials.certificate.encode(), key):
+def _install(file_paths: FilePaths, response: EnrolmentResponse, key: bytes, ports: Mapping[str, int]) -> None:
+    if not pki.matches(response.credentials.certificate.encode(), key):
         raise Refused([error("certificate_mismatch")])
-    me = next(node for node in answer.nodes if node.node == answer.node)
-    identity = Identity(cluster_id=answer.cluster.id, cluster_name=answer.cluster.name, node=answer.node, name=me.name)
-    saved = SavedCluster(cluster_id=answer.cluster.id, cluster=answer.cluster, nodes=answer.nodes)
-    found(file_paths, NodeInstallation(identity, saved, node_files(answer.credentials, key), ports))
+    me = next(node for node in response.nodes if node.node == response.node)
+    identity = Identity(
+        cluster_id=response.cluster.id, cluster_name=response.cluster.name, node=response.node, name=me.name
+    )
+    saved = SavedCluster(cluster_id=response.cluster.id, cluster=response.cluster, nodes=response.nodes)
+    found(file_paths, NodeInstallation(identity, saved, node_files(response.credentials, key), ports))
 
 
 def _network_form(networks: Mapping[str, str]) -> list[Problem]:

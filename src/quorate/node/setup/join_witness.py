@@ -20,7 +20,7 @@ from quorate.control.execution.names import name_problems
 from quorate.core.authority.timings import PROFILES
 from quorate.files import key_names
 from quorate.model.problems import Problem, Refused, error, quoted
-from quorate.model.quorum.witness_host import WitnessAnswer, WitnessRecord, WitnessRequest
+from quorate.model.quorum.witness_host import WitnessRecord, WitnessRequest, WitnessResponse
 from quorate.model.versions import RELEASE
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
@@ -34,7 +34,7 @@ FIRST_PORT: Final = 7422
 
 _CLUSTER_ID: Final = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
-Enrol = Callable[[JoinToken, WitnessRequest], WitnessAnswer]
+Enrol = Callable[[JoinToken, WitnessRequest], WitnessResponse]
 
 
 def join_as_witness(
@@ -69,52 +69,52 @@ def join_as_witness(
         time_s=time.time(),  # noqa: TID251 - certificates depend on this clock
     )
     try:
-        answer = enrol(token, request)
+        response = enrol(token, request)
     except Refused:
         shutil.rmtree(directory, ignore_errors=True)
         raise
-    record = _install(file_paths, request, answer, key)
+    record = _install(file_paths, request, response, key)
     shutil.rmtree(directory, ignore_errors=True)
     return record
 
 
-def _form_problems(answer: WitnessAnswer) -> list[Problem]:
+def _form_problems(response: WitnessResponse) -> list[Problem]:
     """Return a problem if the join response is not valid for any cluster.
 
     The cluster's ID becomes a directory name on this machine, and its name is printed and logged.
     """
-    good = _CLUSTER_ID.fullmatch(answer.cluster_id) and answer.profile in PROFILES
-    if good and not name_problems(answer.cluster_name, "cluster_name"):
+    good = _CLUSTER_ID.fullmatch(response.cluster_id) and response.profile in PROFILES
+    if good and not name_problems(response.cluster_name, "cluster_name"):
         return []
-    return [error("witness_answer_invalid", cluster=quoted(answer.cluster_name))]
+    return [error("witness_answer_invalid", cluster=quoted(response.cluster_name))]
 
 
-def _install(file_paths: FilePaths, request: WitnessRequest, answer: WitnessAnswer, key: bytes) -> WitnessRecord:
-    if not pki.matches(answer.certificate.encode(), key):
+def _install(file_paths: FilePaths, request: WitnessRequest, response: WitnessResponse, key: bytes) -> WitnessRecord:
+    if not pki.matches(response.certificate.encode(), key):
         raise Refused([error("certificate_mismatch")])
-    if problems := _form_problems(answer):
+    if problems := _form_problems(response):
         raise Refused(problems)
-    directory = WitnessDirectory(witness_root(file_paths) / answer.cluster_id)
+    directory = WitnessDirectory(witness_root(file_paths) / response.cluster_id)
     if directory.record_path.exists():
-        where, cluster, cluster_id = str(directory.path), answer.cluster_name, answer.cluster_id
+        where, cluster, cluster_id = str(directory.path), response.cluster_name, response.cluster_id
         raise Refused([error("witness_already", where=where, cluster=cluster, cluster_id=cluster_id)])
     pki.write_files(
         directory.pki,
         {
-            key_names.NODE_CA: answer.authority.encode(),
-            key_names.NODE: answer.certificate.encode(),
+            key_names.NODE_CA: response.authority.encode(),
+            key_names.NODE: response.certificate.encode(),
             key_names.NODE_KEY: key,
         },
     )
     record = WitnessRecord(
-        cluster_id=answer.cluster_id,
-        cluster_name=answer.cluster_name,
-        profile=answer.profile,
+        cluster_id=response.cluster_id,
+        cluster_name=response.cluster_name,
+        profile=response.profile,
         name=request.name,
         address=request.address,
         peer_port=request.peer_port,
-        nodes=answer.nodes,
-        key_progress=answer.key_progress,
+        nodes=response.nodes,
+        key_progress=response.key_progress,
     )
     directory.write_record(record)  # last, because only a directory with a record counts
     return record

@@ -34,9 +34,9 @@ class CheckTask:
     def changed(self, batch: WatchBatch | None) -> None:
         """Handle a store change. `batch` is None if everything may have changed."""
         self._wake.changed(batch)
-        for judge, asked in self._judges.items():
-            if judge.is_asked():
-                asked.set()
+        for judge, triggered in self._judges.items():
+            if judge.needs_recheck():
+                triggered.set()
 
     async def run(self) -> None:
         """Start and cancel the task of each check as the checks change. Never returns."""
@@ -57,13 +57,13 @@ class CheckTask:
     async def _repeat(self, known: Versioned[CheckSpec], incarnation: str) -> None:
         context, spec, loop = self._context, known.record, asyncio.get_running_loop()
         judge, targets = CheckJudge(context.view, spec, context.node, incarnation), CheckTargets(spec)
-        asked = self._judges[judge] = asyncio.Event()
+        triggered = self._judges[judge] = asyncio.Event()
         logged = ""
         try:
             while True:
                 next_s = loop.time() + spec.interval_ms / 1000
                 judge.begin_try()
-                asked.clear()
+                triggered.clear()
                 judge.end_try(await targets.try_once(), loop.time(), context.wall_time_s())
                 if (result := judge.news()) is not None:
                     if result.state != logged:
@@ -72,7 +72,7 @@ class CheckTask:
                     await self._write(spec.name, known, result)
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout_at(next_s):
-                        await asked.wait()
+                        await triggered.wait()
         finally:
             del self._judges[judge]
 

@@ -109,7 +109,7 @@ class CompactionTask:
         if due is not None and self._context.leads():
             await self._store.compact(due)
         await self._defragment()
-        await self._ask_alarms()
+        await self._check_alarms()
 
     async def _defragment(self) -> None:
         endpoint = self._context.own_member_url()
@@ -125,7 +125,7 @@ class CompactionTask:
             )
             await self._etcd_client.defragment(endpoint)
 
-    async def _ask_alarms(self) -> None:
+    async def _check_alarms(self) -> None:
         alarms = await self._etcd_client.alarms()
         self._full = any(alarm.alarm == "NOSPACE" for alarm in alarms)
         if not alarms:
@@ -142,13 +142,13 @@ class CompactionTask:
                     continue
                 found.append(error("store_no_space", member=name))
             elif alarm.alarm == "CORRUPT":
-                if self._context.leads() and not await self._answers(member):
+                if self._context.leads() and not await self._responds(member):
                     await self._etcd_client.withdraw_alarm(alarm.memberID, alarm.alarm)
                     continue
                 found.append(damaged_problem(name))
         self.problems = tuple(found)
 
-    async def _answers(self, member: Member) -> bool:
+    async def _responds(self, member: Member) -> bool:
         for endpoint in member.clientURLs:
             with contextlib.suppress(EtcdError):
                 await self._etcd_client.status(endpoint)

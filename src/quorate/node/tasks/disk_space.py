@@ -31,7 +31,7 @@ ENOUGH_INODES: Final = 100_000
 """With this much room, a large disk has no warning. A node never needs more."""
 ENOUGH_DATA_BYTES: Final = 50 << 30
 """The same for the data of a resource, which can grow much faster."""
-ANSWER_LIMIT_S: Final = 2.0
+DISK_TIMEOUT_S: Final = 2.0
 
 
 def full_disks(
@@ -111,7 +111,7 @@ class DiskSpaceTask:
     async def _look(self, directories: tuple[Path, ...], resource: str, enough_bytes: int) -> list[FullDisk]:
         """Return the full disks of some directories. A hung disk keeps its last result, and blocks only one thread."""
         before = [disk for disk in self.full if disk.resource == resource and Path(disk.folder) in directories]
-        work = self._work.setdefault(directories, DiskWork(str(directories[0]), ANSWER_LIMIT_S))
+        work = self._work.setdefault(directories, DiskWork(str(directories[0]), DISK_TIMEOUT_S))
         try:
             found = await work.run(lambda: full_disks(directories, [disk.folder for disk in before], enough_bytes))
         except DiskNotResponding:

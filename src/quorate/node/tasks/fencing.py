@@ -37,7 +37,7 @@ from quorate.model.membership import MemberRecord
 from quorate.model.messages.message import with_kind
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.ports.fencing import AgentAnswer, FenceAgents
+from quorate.ports.fencing import AgentResult, FenceAgents
 from quorate.ports.secret_keys import CannotOpen, SecretKeys
 from quorate.ports.store import OutcomeUnknown, StoreError
 from quorate.runtime.clock import boot_time_s
@@ -175,11 +175,11 @@ class FencingTask:
         try:
             secrets = await in_thread(decrypt_secrets, device, self._secret_keys)
         except CannotOpen as problem:
-            answer = AgentAnswer(None, str(problem))
+            result = AgentResult(None, str(problem))
         else:
             inputs = agent_inputs(device, secrets, target.node, name, action)
-            answer = await self._agents.call(device.agent, inputs, float(device.timeout_s))
-        succeeded = answer.status == 0
+            result = await self._agents.call(device.agent, inputs, float(device.timeout_s))
+        succeeded = result.status == 0
         attempt = FenceAttempt(
             at=at,
             device=device.name,
@@ -187,7 +187,7 @@ class FencingTask:
             succeeded=succeeded,
             duration_ms=round((self._now() - began) * 1000),
             by=self._context.node,
-            detail="" if succeeded else answer.words or f"exit status {answer.status}",
+            detail="" if succeeded else result.words or f"exit status {result.status}",
         )
         if succeeded:  # the history is written later, after the proof
             self._unrecorded.append((target.node, attempt))

@@ -26,7 +26,7 @@ from quorate.node.context import NodeContext
 from quorate.node.tasks.checkpoint_store import owner_guards
 from quorate.ports.store import OutcomeUnknown
 from quorate.runtime.clock import boot_time_s
-from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, json_answer, refusal
+from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, json_response, refusal
 
 KEYS: Final = "/v1/keys"
 PREFIX: Final = f"{KEYS}/"
@@ -80,21 +80,21 @@ class GroupKeys:
         self._context = context
         self._rates: dict[tuple[_Writer, str], _Rate] = {}
 
-    async def answer(self, resource: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
+    async def handle(self, resource: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
         """Handle a request for a group's keys or a resource's values. Raises StoreError and Damaged."""
         known = self._context.view.resources.get(resource)
         if known is None:
             return refusal(409, error("assignment_over"))
         group, name = known.record.group, request.path.removeprefix(PREFIX)
         if request.sender == "type":
-            return await self._answer_type(resource, request, request_id)
+            return await self._handle_type_request(resource, request, request_id)
         if name.startswith(PREVIOUS_PREFIXES):
             return refusal(403, error("group_key_reserved", key=quoted(name)))
         key = keys.GROUP_DATA + group
         match request.method:
             case "GET" if request.path == KEYS:
                 stored, prefix = (await self._read(key))[0].keys, request.query.get("prefix", "")
-                return json_answer(
+                return json_response(
                     {
                         other: {"version": str(entry.version), "size": len(entry.value)}
                         for other, entry in sorted(stored.items())
@@ -102,7 +102,7 @@ class GroupKeys:
                     }
                 )
             case "GET":
-                return _value_answer(name, (await self._read(key))[0].keys.get(name))
+                return _value_response(name, (await self._read(key))[0].keys.get(name))
             case "PUT" | "DELETE":
                 value = request.body if request.method == "PUT" else None
 
@@ -113,10 +113,10 @@ class GroupKeys:
             case method:
                 return refusal(405, error("program_path_unknown", method=method, path=request.path))
 
-    async def _answer_type(self, resource: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
+    async def _handle_type_request(self, resource: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
         own, name = keys.STORED_VALUES + resource, request.path.removeprefix(PREFIX)
         if request.method == "GET":
-            return _value_answer(name, (await self._read(own))[0].keys.get(name))
+            return _value_response(name, (await self._read(own))[0].keys.get(name))
         value = request.body if request.method == "PUT" else None
 
         def change(data: GroupData) -> GroupData | Problem:
@@ -124,7 +124,7 @@ class GroupKeys:
 
         return await self._write(resource, own, change, request_id, "type")
 
-    async def answer_attribute(
+    async def handle_attribute(
         self, resource: str, request: ProgramRequest, request_id: str, *, stands_by: bool = False
     ) -> ProgramAnswer:
         """Handle an OCF agent's request for a node attribute. Raises StoreError and Damaged.
@@ -202,7 +202,7 @@ class GroupKeys:
             await asyncio.sleep(RETRY_S)  # another program has written, or this node's cache lags
 
 
-def _value_answer(name: str, entry: StoredValue | None) -> ProgramAnswer:
+def _value_response(name: str, entry: StoredValue | None) -> ProgramAnswer:
     if entry is None:
         return refusal(404, error("group_key_unknown", key=name))
     return ProgramAnswer(body=entry.value, version=str(entry.version))

@@ -33,13 +33,13 @@ class LeftoverTask:
         self, context: NodeContext, search: Callable[[str, bool], Awaitable[str | None]], changed: Callable[[], None]
     ) -> None:
         self._context = context
-        self._ask = search
+        self._probe = search
         self._changed = changed
         watched = (keys.SPEC_RESOURCE, keys.ASSIGNMENT, keys.MEMBER, keys.INTENT_GROUP, keys.INTENT_NODE)
         self.wake = Wake((*watched, keys.INTENT_CLUSTER), CHECK_INTERVAL_S)
         self.found: dict[str, str] = {}
         """What the agents have found, by the id of the resource."""
-        self._asked: dict[tuple[str, str, bool], float] = {}
+        self._probed_at: dict[tuple[str, str, bool], float] = {}
         """When an agent was probed, by incarnation, resource, and permission to stop."""
 
     async def run(self) -> None:
@@ -59,22 +59,22 @@ class LeftoverTask:
             return resources_to_search(context.view, context.node, noted, context.wall_time_s())
 
         for resource, may_stop in (due := wanted()).items():
-            question = (context.membership.incarnation, resource, may_stop)
-            asked_s = self._asked.get(question)
-            if asked_s is not None and (resource not in self.found or boot_time_s() < asked_s + CHECK_INTERVAL_S):
+            key = (context.membership.incarnation, resource, may_stop)
+            probed_s = self._probed_at.get(key)
+            if probed_s is not None and (resource not in self.found or boot_time_s() < probed_s + CHECK_INTERVAL_S):
                 continue
             if wanted().get(resource) != may_stop:  # the cluster has changed while another agent was probed
                 continue
-            found = await self._ask(resource, may_stop)
+            found = await self._probe(resource, may_stop)
             is_complete = is_complete and found is not None
             if found:
-                self.found[resource], self._asked[question] = found, boot_time_s()
+                self.found[resource], self._probed_at[key] = found, boot_time_s()
             elif found is not None:
                 self.found.pop(resource, None)
-                self._asked.pop(question, None)  # a later start can leave a marker again
-                self._asked[context.membership.incarnation, resource, False] = boot_time_s()
+                self._probed_at.pop(key, None)  # a later start can leave a marker again
+                self._probed_at[context.membership.incarnation, resource, False] = boot_time_s()
         self.found = {resource: words for resource, words in self.found.items() if resource in due}
-        self._asked = {one: when for one, when in self._asked.items() if one[1] in due}
+        self._probed_at = {one: when for one, when in self._probed_at.items() if one[1] in due}
         if self.found != before:
             self._changed()
         return is_complete

@@ -130,14 +130,14 @@ class NetworkTask:
         receive the heartbeats meant for the original.
         """
         context, authority = self._context, self._context.view.authority
-        me, asks = authority.members.get(context.node), authority.joins.get(context.node)
+        me, join = authority.members.get(context.node), authority.joins.get(context.node)
         if me is not None and context.membership.is_up(authority):
             return (Unchanged(keys.member(context.node), me.revision),)
-        asked = asks is not None and asks.record.incarnation == context.membership.incarnation
-        if asks is None or not asked or (me is not None and me.record.state == "up"):
+        is_joining = join is not None and join.record.incarnation == context.membership.incarnation
+        if join is None or not is_joining or (me is not None and me.record.state == "up"):
             return ()
         key = keys.member(context.node)
-        return Unchanged(keys.join(context.node), asks.revision), guard(key, me)
+        return Unchanged(keys.join(context.node), join.revision), guard(key, me)
 
     async def _record(self, findings: Findings) -> bool:
         """As coordinator, write the network and node records that follow from all nodes' status.

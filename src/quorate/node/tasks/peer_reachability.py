@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from quorate.adapters.etcd.errors import EtcdError, NoAnswer, NotSent
+from quorate.adapters.etcd.errors import EtcdError, NoResponse, NotSent
 from quorate.core.cluster_view import ClusterView
 from quorate.core.network.blocked_heartbeats import BlockedPairTimers, paths_turn_s
 from quorate.model.problems import Problem, error
@@ -68,9 +68,9 @@ class PeerReachabilityTask:
         view.blocked_pairs = self._silence.look(
             view, boot_time_s(), timings.takeover_bound_s + last_turn_s + STATUS_DELAY_S
         )
-        asking = sorted(view.authority.voters & view.authority.joins.keys() - view.authority.up().keys())
-        answers = await asyncio.gather(*(self._serves(node) for node in asking))
-        view.unadmitted_members = frozenset(node for node, serves in zip(asking, answers, strict=True) if serves)
+        nodes = sorted(view.authority.voters & view.authority.joins.keys() - view.authority.up().keys())
+        results = await asyncio.gather(*(self._serves(node) for node in nodes))
+        view.unadmitted_members = frozenset(node for node, serves in zip(nodes, results, strict=True) if serves)
         self._checks += 1
         every = max(CHECK_MEMBERS_EVERY, 0 if self._missed else min(len(view.nodes), RAREST_CHECK))
         if self._checks % every == 0:
@@ -80,17 +80,17 @@ class PeerReachabilityTask:
     async def _check_members(self) -> None:
         # If this node is cut off from the store, its cache is stale and may list a dead node as up.
         heard = {one.peer.node for one in self._context.heard() if not one.silent}
-        asking = sorted(self._view.voters_up() & self._view.authority.up().keys() & heard)
-        answers = await asyncio.gather(*(self._answers(node) for node in asking))
+        nodes = sorted(self._view.voters_up() & self._view.authority.up().keys() & heard)
+        results = await asyncio.gather(*(self._responds(node) for node in nodes))
         missed = {
-            node: self._missed.get(node, 0) + 1 for node, answer in zip(asking, answers, strict=True) if not answer
+            node: self._missed.get(node, 0) + 1 for node, responds in zip(nodes, results, strict=True) if not responds
         }
         self._missed = missed
 
-    async def _answers(self, node: int) -> bool:
+    async def _responds(self, node: int) -> bool:
         try:
             await self._etcd_client.status(self._context.member_url_of(node))
-        except (NotSent, NoAnswer):
+        except (NotSent, NoResponse):
             return False
         except EtcdError:
             return True  # a member that rejects the request is reachable

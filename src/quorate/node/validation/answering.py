@@ -47,7 +47,7 @@ async def machine_facts(file_paths: FilePaths, storage: Iterable[str] = ()) -> M
     return replace(facts, problems=problems, storage_problems=tuple(unfit), storage=keys, disks=disks, sync_ms=sync_ms)
 
 
-async def answer_on_pipes(file_paths: FilePaths, storage: Iterable[str], given: BinaryIO, output: BinaryIO) -> None:
+async def respond_on_pipes(file_paths: FilePaths, storage: Iterable[str], given: BinaryIO, output: BinaryIO) -> None:
     """Take part in a validation over standard input and output, until the initiator closes them."""
     lines = asyncio.StreamReader(limit=LINE_LIMIT_BYTES)
     loop = asyncio.get_running_loop()
@@ -57,10 +57,10 @@ async def answer_on_pipes(file_paths: FilePaths, storage: Iterable[str], given: 
         output.write(line)
         output.flush()
 
-    await answer(file_paths, storage, lines, send)
+    await respond(file_paths, storage, lines, send)
 
 
-async def answer(
+async def respond(
     file_paths: FilePaths, storage: Iterable[str], lines: asyncio.StreamReader, write: Callable[[bytes], None]
 ) -> None:
     """Take part in a validation. `lines` has the initiator's messages, and `write` sends the responses."""

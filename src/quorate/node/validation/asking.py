@@ -23,7 +23,7 @@ from quorate.node.validation.joining import RunningCluster
 from quorate.node.validation.shared_disks import keys_of
 from quorate.node.validation.shared_locks import SharedLocks
 from quorate.ports.quorum_storage import StorageLost
-from quorate.schema.probes import JoiningAnswer, ProbePlan, SentProbes, Target
+from quorate.schema.probes import JoiningResponse, ProbePlan, SentProbes, Target
 from quorate.schema.validation import MachineFacts, MeasuredPath
 
 T = TypeVar("T")
@@ -67,12 +67,12 @@ async def measure_machines(
         return _Machine(name, conversation, facts, facts.wall_time_s - wall_time_s())
 
     try:
-        machines = await _all_answers({name: begin(name) for name in openings}, silent)
+        machines = await _gather_responses({name: begin(name) for name in openings}, silent)
         if cluster is not None:
             with contextlib.suppress(StorageLost):  # then the new machines do not see the lock, and report this
                 await worker.run(locks.hold)
                 keys = await worker.run(partial(keys_of, keys))
-        found, answer = await _measure_paths(
+        found, response = await _measure_paths(
             machines, settings, silent, say, secret=secret, reserves=reserves, cluster=cluster
         )
     finally:
@@ -86,20 +86,20 @@ async def measure_machines(
         storage=keys,
         clocks_s={name: machine.ahead_s for name, machine in machines.items() if name not in silent},
     )
-    return cluster.with_nodes(found, openings, answer) if cluster is not None else found
+    return cluster.with_nodes(found, openings, response) if cluster is not None else found
 
 
-async def _all_answers(questions: Mapping[str, Awaitable[T]], silent: dict[str, str]) -> dict[str, T]:
+async def _gather_responses(requests: Mapping[str, Awaitable[T]], silent: dict[str, str]) -> dict[str, T]:
     """Await all requests and return the responses. Add the machines that do not respond to `silent`."""
-    answers = await asyncio.gather(*questions.values(), return_exceptions=True)
+    responses = await asyncio.gather(*requests.values(), return_exceptions=True)
     found: dict[str, T] = {}
-    for name, answer in zip(questions, answers, strict=True):
-        if isinstance(answer, Silent):
-            silent[name] = str(answer)
-        elif isinstance(answer, BaseException):
-            raise answer
+    for name, response in zip(requests, responses, strict=True):
+        if isinstance(response, Silent):
+            silent[name] = str(response)
+        elif isinstance(response, BaseException):
+            raise response
         else:
-            found[name] = answer
+            found[name] = response
     return found
 
 
@@ -112,7 +112,7 @@ async def _measure_paths(
     secret: str,
     reserves: bool,
     cluster: RunningCluster | None,
-) -> tuple[Measurements, JoiningAnswer | None]:
+) -> tuple[Measurements, JoiningResponse | None]:
     """Have the machines probe each other, and test the locks and reservations of shared storage.
 
     Return the resolved host names, the paths and the storage results, and the response of the cluster that they want to
@@ -131,17 +131,17 @@ async def _measure_paths(
         disks=unused_disks(machine.facts for machine in machines.values()) if reserves else (),
     )
     plans = {name: encode(replace(plan, own=number)) for number, name in enumerate(free)}
-    listening = await _all_answers(
-        {name: machine.conversation.ask(Listening, plans[name]) for name, machine in free.items()}, silent
+    listening = await _gather_responses(
+        {name: machine.conversation.request(Listening, plans[name]) for name, machine in free.items()}, silent
     )
-    sending = _all_answers({name: free[name].conversation.ask(SentProbes) for name in listening}, silent)
-    answer = None
+    sending = _gather_responses({name: free[name].conversation.request(SentProbes) for name in listening}, silent)
+    response = None
     if cluster is not None:
-        sent, answer = await asyncio.gather(sending, cluster.check(plan, {name: facts[name] for name in free}))
+        sent, response = await asyncio.gather(sending, cluster.check(plan, {name: facts[name] for name in free}))
     else:
         sent = await sending
-    heard = await _all_answers({name: free[name].conversation.ask(HeardProbes) for name in sent}, silent)
-    all_sent = sent | (answer.sent if answer is not None else {})
+    heard = await _gather_responses({name: free[name].conversation.request(HeardProbes) for name in sent}, silent)
+    all_sent = sent | (response.sent if response is not None else {})
     found = Measurements(
         {},
         names={name: one.names for name, one in listening.items()},
@@ -149,7 +149,7 @@ async def _measure_paths(
         locks={name: one.locks for name, one in sent.items()},
         reservations={name: one.reservations for name, one in sent.items()} if reserves else None,
     )
-    return found, answer
+    return found, response
 
 
 def _target(

@@ -28,18 +28,18 @@ class Conversation:
 
     def __init__(
         self,
-        answers: asyncio.StreamReader,
-        questions: asyncio.StreamWriter,
+        reader: asyncio.StreamReader,
+        writer: asyncio.StreamWriter,
         process: asyncio.subprocess.Process | None = None,
     ) -> None:
         """Use these streams. `process` is the command to which they belong, if there is one."""
-        self._answers, self._questions, self._process = answers, questions, process
+        self._reader, self._writer, self._process = reader, writer, process
 
     async def receive(self, kind: type[V]) -> V:
         """Return the next message of the machine. Raises Silent."""
         try:
             async with asyncio.timeout(TIMEOUT_S):
-                line = await self._answers.readline()
+                line = await self._reader.readline()
                 if not line:
                     raise Silent(await self._last_error())
                 return decode(line, kind, "answer")
@@ -50,22 +50,22 @@ class Conversation:
         except OSError as problem:
             raise Silent(str(problem)) from problem
 
-    async def ask(self, kind: type[V], message: bytes = b"") -> V:
+    async def request(self, kind: type[V], message: bytes = b"") -> V:
         """Send a message and return the response. Raises Silent."""
         with contextlib.suppress(OSError):  # `receive` then fails too
-            self._questions.write(message + b"\n")
-            await self._questions.drain()
+            self._writer.write(message + b"\n")
+            await self._writer.drain()
         return await self.receive(kind)
 
     async def begin(self) -> None:
         """Notify a machine that has waited for the others that the validation starts."""
         with contextlib.suppress(OSError):
-            self._questions.write(b"\n")
-            await self._questions.drain()
+            self._writer.write(b"\n")
+            await self._writer.drain()
 
     async def close(self) -> None:
         """Close the session, which makes the command on the machine exit."""
-        self._questions.close()
+        self._writer.close()
         if self._process is not None:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(1.0):

@@ -16,7 +16,7 @@ from quorate.model.enrolment import EnrolmentRequest
 from quorate.node.config.settings import Settings
 from quorate.runtime.threads import in_thread
 from quorate.schema.objects import ClusterStatus
-from quorate.schema.probes import JoiningAnswer, JoiningCheck, ProbePlan, Target
+from quorate.schema.probes import JoiningCheck, JoiningResponse, ProbePlan, Target
 from quorate.schema.validation import MachineFacts, ValidationReport
 
 WITH_HEARTBEATS: Final = ("cluster", "both")
@@ -31,7 +31,7 @@ class RunningCluster(LocalValue, dict=True):
     """The validation of the nodes."""
     permit: str
     """The permit that makes the sentinels reply to probes, in hexadecimal."""
-    ask: Callable[[JoiningCheck], JoiningAnswer]
+    send: Callable[[JoiningCheck], JoiningResponse]
     """Sends the request to the cluster. It blocks, and raises the client's errors."""
 
     @cached_property
@@ -65,10 +65,10 @@ class RunningCluster(LocalValue, dict=True):
             permit=self.permit,
         )
 
-    async def check(self, plan: ProbePlan, machines: Mapping[str, MachineFacts]) -> JoiningAnswer:
+    async def check(self, plan: ProbePlan, machines: Mapping[str, MachineFacts]) -> JoiningResponse:
         """Have the nodes probe these machines, and check whether the cluster would accept them."""
         requests = {name: self._request(facts) for name, facts in machines.items()}
-        return await in_thread(self.ask, JoiningCheck(plan=plan, machines=requests))
+        return await in_thread(self.send, JoiningCheck(plan=plan, machines=requests))
 
     def _request(self, facts: MachineFacts) -> EnrolmentRequest:
         """Return the request with which a machine would join. Its name in the cluster is its host name."""
@@ -87,11 +87,13 @@ class RunningCluster(LocalValue, dict=True):
             etcd=facts.etcd,
         )
 
-    def with_nodes(self, measured: Measurements, joining: Iterable[str], answer: JoiningAnswer | None) -> Measurements:
+    def with_nodes(
+        self, measured: Measurements, joining: Iterable[str], response: JoiningResponse | None
+    ) -> Measurements:
         """Return the measurements of machines that want to join, together with those of the nodes."""
         known = {machine.name: machine for machine in self.report.machines}
-        refusals = answer.refusals if answer is not None else {}
-        names = {name: one.names for name, one in answer.sent.items()} if answer is not None else {}
+        refusals = response.refusals if response is not None else {}
+        names = {name: one.names for name, one in response.sent.items()} if response is not None else {}
         return replace(
             measured,
             machines={**{name: one.facts for name, one in known.items() if one.facts is not None}, **measured.machines},

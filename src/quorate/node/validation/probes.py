@@ -29,7 +29,7 @@ SMALL_PACKETS: Final = 50
 LARGE_PACKETS: Final = 5
 INTERVAL_S: Final = 0.01
 """The time between two packets to the same machine, in seconds."""
-ANSWER_LIMIT_S: Final = 1.0
+REPLY_TIMEOUT_S: Final = 1.0
 """How long to wait for replies after the last packet."""
 CONNECT_TIMEOUT_S: Final = 2.0
 LARGEST_BYTES: Final = 9000
@@ -191,7 +191,7 @@ async def _send_datagrams(
             with contextlib.suppress(OSError):
                 sock.send(packet.ljust(mtu - _HEADERS_BYTES[sock.family], b"\0") if number in large else packet)
             await asyncio.sleep(INTERVAL_S)
-        await asyncio.wait({receiving}, timeout=ANSWER_LIMIT_S)
+        await asyncio.wait({receiving}, timeout=REPLY_TIMEOUT_S)
         receiving.cancel()
         await asyncio.gather(receiving, return_exceptions=True)
     return trips_us

@@ -60,10 +60,10 @@ class WitnessDirectory(LocalValue):
         """Write the record of the cluster. Raises OSError."""
         write_file(self.record_path, encode(record))
 
-    def write_keys(self, answer: WitnessKeys) -> None:
+    def write_keys(self, response: WitnessKeys) -> None:
         """Write this witness host's new certificate, and the CAs that it trusts. Raises OSError."""
-        write_file(self.pki / "node-ca.pem", answer.authorities.encode(), mode=0o644)
-        write_file(self.pki / "node.pem", answer.certificate.encode(), mode=0o644)
+        write_file(self.pki / "node-ca.pem", response.authorities.encode(), mode=0o644)
+        write_file(self.pki / "node.pem", response.certificate.encode(), mode=0o644)
 
     def certificate_expires(self) -> bool:
         """Return True if the certificate of this witness host must be renewed soon, or cannot be read."""

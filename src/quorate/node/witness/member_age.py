@@ -26,7 +26,7 @@ from quorate.node.etcd.witness_log import SeenWitnessLog
 from quorate.node.store_client import tls_context
 from quorate.node.witness.files import WitnessDirectory
 
-ASK_LIMIT_S: Final = 2.0
+REQUEST_TIMEOUT_S: Final = 2.0
 """The timeout for one node's response."""
 REPORT_INTERVAL_S: Final = 4.0
 WRITE_S: Final = 1.0
@@ -49,7 +49,7 @@ class WitnessMemberAge:
         older = lacks_own_entries(own, await self._seen.newest(own, note=False), QUORUM_VOTER)
         if older is not None:
             return older
-        heard = await self._ask_all(own, nodes, in_use=False)
+        heard = await self._query_all(own, nodes, in_use=False)
         return may_start(own, heard, {}, [node.node for node in nodes], waited_s)
 
     async def report_regularly(
@@ -78,25 +78,25 @@ class WitnessMemberAge:
         to stop it.
         """
         await self._seen.newest(log, note=True)
-        heard = await self._ask_all(log, nodes, in_use=True)
+        heard = await self._query_all(log, nodes, in_use=True)
         return has_to_stop(log, heard, len(nodes) + 1, led=led) is None
 
-    async def _ask_all(self, log: MemberLog, nodes: tuple[WitnessedNode, ...], *, in_use: bool) -> list[Heard]:
+    async def _query_all(self, log: MemberLog, nodes: tuple[WitnessedNode, ...], *, in_use: bool) -> list[Heard]:
         """Send the log position to all nodes. Return what the responding ones have seen, as if from heartbeats."""
-        answers = await asyncio.gather(*(self._ask(node, log, in_use=in_use) for node in nodes))
+        responses = await asyncio.gather(*(self._query(node, log, in_use=in_use) for node in nodes))
         return [
-            Heard(Peer(node.node, ""), epoch=0, up=False, acting=False, silent=False, seen_log=answer)
-            for node, answer in zip(nodes, answers, strict=True)
-            if answer is not None
+            Heard(Peer(node.node, ""), epoch=0, up=False, acting=False, silent=False, seen_log=response)
+            for node, response in zip(nodes, responses, strict=True)
+            if response is not None
         ]
 
-    async def _ask(self, node: WitnessedNode, log: MemberLog, *, in_use: bool) -> MemberLog | None:
+    async def _query(self, node: WitnessedNode, log: MemberLog, *, in_use: bool) -> MemberLog | None:
         """Return the newest log position that the node has seen, or None if it does not respond."""
         body = encode(WitnessLog(member=log.member, last_entry=log.last_entry, in_use=in_use))
         try:
-            async with asyncio.timeout(ASK_LIMIT_S):
-                status, answer = await self._forwarder.forward(node, "POST", "/v1/witness-log", body, None)
-            found = decode(answer, WitnessLog, node.name) if status == HTTPStatus.OK else None
+            async with asyncio.timeout(REQUEST_TIMEOUT_S):
+                status, response = await self._forwarder.forward(node, "POST", "/v1/witness-log", body, None)
+            found = decode(response, WitnessLog, node.name) if status == HTTPStatus.OK else None
         except (TemporarilyRefused, ChangeOutcomeUnknown, OSError, Damaged):
             return None
         return MemberLog(found.member, found.last_entry) if found is not None else None

@@ -35,9 +35,9 @@ class WitnessRoutes:
     async def keep(self, nodes: Iterable[WitnessedNode]) -> None:
         """Probe every node that needs a route, and reroute those that do not respond."""
         routed = [node for node in nodes if node.fabric_address not in node.addresses.values()]
-        answers = await asyncio.gather(*(self._answers(node) for node in routed))
-        for node, answered in zip(routed, answers, strict=True):
-            if not answered:
+        results = await asyncio.gather(*(self._responds(node) for node in routed))
+        for node, responded in zip(routed, results, strict=True):
+            if not responded:
                 self._use_next_address(node)
 
     def _use_next_address(self, node: WitnessedNode) -> None:
@@ -55,9 +55,9 @@ class WitnessRoutes:
             self._problem_log.clear(way)
             return
 
-    async def _answers(self, node: WitnessedNode) -> bool:
+    async def _responds(self, node: WitnessedNode) -> bool:
         try:
-            await self._peers.ask(f"{node.fabric_address}:{node.peer_port}")
+            await self._peers.probe(f"{node.fabric_address}:{node.peer_port}")
         except PeerUnreachable:
             return False
         return True

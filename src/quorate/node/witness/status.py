@@ -112,8 +112,8 @@ async def _state(directory: WitnessDirectory) -> WitnessedState:
         )
     async with contextlib.aclosing(peers):
         try:
-            answer = await peers.ask(f"{record.address}:{record.peer_port}")
-            state = "votes" if answer.runs else answer.witness_message
+            response = await peers.probe(f"{record.address}:{record.peer_port}")
+            state = "votes" if response.runs else response.witness_message
         except PeerUnreachable:
             state = "not served"
     return WitnessedState(

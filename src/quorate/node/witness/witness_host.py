@@ -82,7 +82,7 @@ NODES_S: Final = 10.0
 END_LIMIT_S: Final = 5.0
 """Seconds between SIGTERM and SIGKILL for a member."""
 LOCK_TIMEOUT_S: Final = 2.0
-ASK_PAUSE_S: Final = 0.2
+QUERY_INTERVAL_S: Final = 0.2
 """Seconds between queries to the nodes whether a member's disk is current."""
 
 
@@ -136,7 +136,7 @@ class WitnessedCluster:
                 if await self._may_vote(member):
                     await self._run_member(peers, member, ())
                 else:  # the cluster removes the member and adds a new one, as if all its data were lost
-                    await self._answer_until_change(peers, "lacks data", listed, decision)
+                    await self._serve_until_change(peers, "lacks data", listed, decision)
             case CreateMember(id=member, previous=previous):
                 await in_thread(self._directory.archive_data, previous)
                 await in_thread(self._directory.note_created, member)
@@ -144,13 +144,13 @@ class WitnessedCluster:
                 await self._run_member(peers, member, initial)
             case NoMember():
                 self._log_once("waiting: the cluster has not added the etcd member of this witness host yet")
-                await self._answer_until_change(peers, "waiting", listed, decision)
+                await self._serve_until_change(peers, "waiting", listed, decision)
             case MemberDataLost(id=member):
                 self._log_once(
                     f"the data of etcd member {member:x} are missing in {self._directory.path}; this witness "
                     "host needs a new member"
                 )
-                await self._answer_until_change(peers, "lacks data", listed, decision)
+                await self._serve_until_change(peers, "lacks data", listed, decision)
 
     async def _decide(self, peers: Peers) -> tuple[list[tuple[Member, ...]], WitnessHostDecision]:
         listed = await self._listed(peers)
@@ -158,7 +158,7 @@ class WitnessedCluster:
             self._own_members(listed), self._directory.kept(), self._directory.created_members()
         )
 
-    async def _answer_until_change(
+    async def _serve_until_change(
         self, peers: Peers, reported_state: str, listed: list[tuple[Member, ...]], previous: WitnessHostDecision
     ) -> None:
         """Serve why the listed members do not run, until the decision changes or other members are listed."""
@@ -179,11 +179,11 @@ class WitnessedCluster:
 
     async def _listed(self, peers: Peers) -> list[tuple[Member, ...]]:
         urls = [f"https://{node.fabric_address}:{node.peer_port}" for node in self._record.nodes]
-        answers = await asyncio.gather(*(peers.members(url) for url in urls), return_exceptions=True)
-        for answer in answers:
-            if isinstance(answer, BaseException) and not isinstance(answer, PeerUnreachable):
-                raise answer
-        return [answer for answer in answers if not isinstance(answer, BaseException)]
+        responses = await asyncio.gather(*(peers.members(url) for url in urls), return_exceptions=True)
+        for response in responses:
+            if isinstance(response, BaseException) and not isinstance(response, PeerUnreachable):
+                raise response
+        return [answer for answer in responses if not isinstance(answer, BaseException)]
 
     def _own_members(self, listed: Iterable[tuple[Member, ...]]) -> list[ListedMember]:
         return [own for members in listed if (own := self._own_member(members)) is not None]
@@ -234,7 +234,7 @@ class WitnessedCluster:
                         return False
                     case _:
                         self._log_once(f"waiting: the nodes have not said yet if the disk of member {member:x} is new")
-                        await asyncio.sleep(ASK_PAUSE_S)
+                        await asyncio.sleep(QUERY_INTERVAL_S)
 
     async def _run_member(self, peers: Peers, member: int, listed: tuple[Member, ...]) -> None:
         """Run the etcd member until it exits or the task is cancelled."""
@@ -285,7 +285,7 @@ class WitnessedCluster:
         """Run a status server at the member's address, which tells the nodes why no member runs."""
         body = encode(WitnessStatus(witness=reported_state, members=tuple(f"{member:x}" for member in meant)))
         head = f"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n"
-        answer = head.encode() + b"Connection: close\r\n\r\n" + body
+        response = head.encode() + b"Connection: close\r\n\r\n" + body
 
         unidentified, answering = UnidentifiedConnections(self._node_addresses), set[asyncio.StreamWriter]()
 
@@ -297,7 +297,7 @@ class WitnessedCluster:
             with contextlib.suppress(OSError, TimeoutError, asyncio.IncompleteReadError, asyncio.LimitOverrunError):
                 async with asyncio.timeout(CHECK_INTERVAL_S):
                     await reader.readuntil(b"\r\n\r\n")
-                    writer.write(answer)
+                    writer.write(response)
                     await writer.drain()
                     writer.close()
                     await writer.wait_closed()
@@ -330,32 +330,32 @@ class WitnessedCluster:
     async def _maintain_routes(self, routes: WitnessRoutes) -> None:
         """Keep the routes to the nodes working, and read the nodes' addresses and new keys regularly."""
         loop = asyncio.get_running_loop()
-        learn_at, ask_at = loop.time() + CHECK_INTERVAL_S, loop.time()
+        learn_at, renew_at = loop.time() + CHECK_INTERVAL_S, loop.time()
         async with EtcdClient([self._own_endpoint], tls=tls_context(self._directory.pki)) as own:
             while True:
                 await routes.keep(self._record.nodes)
                 if loop.time() >= learn_at:
                     learn_at = loop.time() + NODES_S
                     await self._learn(own)
-                if loop.time() >= ask_at:
-                    ask_at = loop.time() + (CHECK_INTERVAL_S if await self._renew_keys() else NODES_S)
+                if loop.time() >= renew_at:
+                    renew_at = loop.time() + (CHECK_INTERVAL_S if await self._renew_keys() else NODES_S)
                 await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def _renew_keys(self) -> bool:
         """Fetch new keys if the cluster's shared keys were replaced. Return True while that is in progress."""
-        answer = await in_thread(ask_for_keys, self._directory, self._record)
-        if answer is None:
+        response = await in_thread(fetch_keys, self._directory, self._record)
+        if response is None:
             return False
-        if answer.key_progress != self._record.key_progress or self._directory.certificate_expires():
-            self._record = replace(self._record, key_progress=answer.key_progress)
+        if response.key_progress != self._record.key_progress or self._directory.certificate_expires():
+            self._record = replace(self._record, key_progress=response.key_progress)
             try:
-                await in_thread(self._directory.write_keys, answer)
+                await in_thread(self._directory.write_keys, response)
                 await in_thread(self._directory.write_record, self._record)
             except OSError as problem:
                 self._log_once(f"the new keys cannot be written: {problem}")
                 return True
             self._restart.set()
-        return answer.under_way
+        return response.under_way
 
     async def _learn(self, own: EtcdClient) -> None:
         """Save the nodes' addresses, and the profile and versions for the member's next start."""
@@ -363,10 +363,10 @@ class WitnessedCluster:
         of_nodes, of_cluster = prefix + keys.SPEC_NODE, (prefix + keys.SPEC_CLUSTER).encode()
         request = RangeRequest(key=of_nodes.encode(), range_end=range_end(of_nodes), serializable=True)
         try:
-            answer = await own.range(request, timeout_s=CHECK_INTERVAL_S)
-            nodes = tuple(witnessed_node(decode(found.value, NodeSpec, found.key.decode())) for found in answer.kvs)
-            answer = await own.range(RangeRequest(key=of_cluster, serializable=True), timeout_s=CHECK_INTERVAL_S)
-            profile = next((decode(found.value, ClusterSpec).profile for found in answer.kvs), self._record.profile)
+            response = await own.range(request, timeout_s=CHECK_INTERVAL_S)
+            nodes = tuple(witnessed_node(decode(found.value, NodeSpec, found.key.decode())) for found in response.kvs)
+            response = await own.range(RangeRequest(key=of_cluster, serializable=True), timeout_s=CHECK_INTERVAL_S)
+            profile = next((decode(found.value, ClusterSpec).profile for found in response.kvs), self._record.profile)
             running, data = read_versions((await own.page(self._own_endpoint, "/version")).encode())
         except (EtcdError, Damaged):
             return  # no member runs on this machine now, or the member has no data yet
@@ -434,7 +434,7 @@ async def _serve_cluster(directory: WitnessDirectory, etcd: str) -> None:
         await asyncio.sleep(CHECK_INTERVAL_S)
 
 
-def ask_for_keys(directory: WitnessDirectory, record: WitnessRecord) -> WitnessKeys | None:
+def fetch_keys(directory: WitnessDirectory, record: WitnessRecord) -> WitnessKeys | None:
     """Request the current keys from a cluster's nodes. Return the first response, or None if none responds.
 
     The witness host and the nodes authenticate each other by their public keys, not by a CA. So a machine that was off

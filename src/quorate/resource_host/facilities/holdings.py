@@ -19,11 +19,11 @@ from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import HoldRefused
 from quorate.wire.holdings import Answer, BadHandleMessage, Holding, LineSplitter, Register, Release, encode
 
-ANSWER_LIMIT_S: Final = 0.5
+RESPONSE_TIMEOUT_S: Final = 0.5
 """The timeout for the sentinel's response, which normally takes a millisecond.
 
 If the sentinel stops responding, the lease expires soon afterwards."""
-ANSWERS_BYTES: Final = 1 << 16
+READ_BUFFER_BYTES: Final = 1 << 16
 """The read buffer size. If hundreds of addresses come online together, each event loop iteration is slow, so all
 responses must be read in a few iterations."""
 _LOOKS: Final = 5
@@ -59,9 +59,9 @@ class HandlesClient:
         """
         if self._path is None:
             return
-        answer = await self._ask(Register(next(self._numbers), self._host, resource_id, handle))
-        if not answer.granted:
-            raise HoldRefused(f"the sentinel refuses what the resource needs: {answer.detail}")
+        response = await self._request(Register(next(self._numbers), self._host, resource_id, handle))
+        if not response.granted:
+            raise HoldRefused(f"the sentinel refuses what the resource needs: {response.detail}")
         self._held[resource_id, handle] = None
 
     async def release(self, resource_id: str, handle: Holding) -> None:
@@ -73,15 +73,15 @@ class HandlesClient:
             return
         self._held.pop((resource_id, handle), None)
         with contextlib.suppress(HoldRefused):
-            await self._ask(Release(next(self._numbers), self._host, resource_id, handle))
+            await self._request(Release(next(self._numbers), self._host, resource_id, handle))
 
-    async def _ask(self, request: Register | Release) -> Answer:
+    async def _request(self, request: Register | Release) -> Answer:
         try:
             writer = await self._connected()
-            answer: asyncio.Future[Answer] = asyncio.get_running_loop().create_future()
-            self._waiting[request.request_id] = answer
+            response: asyncio.Future[Answer] = asyncio.get_running_loop().create_future()
+            self._waiting[request.request_id] = response
             writer.write(encode(request))
-            return await _wait_for(answer)
+            return await _wait_for(response)
         except (OSError, TimeoutError) as problem:
             self.close()
             raise HoldRefused(f"the sentinel does not respond: {str(problem) or 'timeout'}") from problem
@@ -107,7 +107,7 @@ class HandlesClient:
     async def _read(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         splitter = LineSplitter()
         with contextlib.suppress(OSError, BadHandleMessage):
-            while data := await reader.read(ANSWERS_BYTES):
+            while data := await reader.read(READ_BUFFER_BYTES):
                 for message in splitter.feed(data):
                     waiting = self._waiting.get(message.request_id)
                     if isinstance(message, Answer) and waiting is not None and not waiting.done():
@@ -126,13 +126,13 @@ class HandlesClient:
         if self._reading is not None:
             self._reading.cancel()
             self._reading = None
-        for answer in self._waiting.values():
-            if not answer.done():
-                answer.set_exception(ConnectionResetError("the connection to the sentinel was lost"))
+        for response in self._waiting.values():
+            if not response.done():
+                response.set_exception(ConnectionResetError("the connection to the sentinel was lost"))
 
 
-async def _wait_for(answer: asyncio.Future[T]) -> T:
+async def _wait_for(response: asyncio.Future[T]) -> T:
     for _ in range(_LOOKS):
-        if (await asyncio.wait({answer}, timeout=ANSWER_LIMIT_S / _LOOKS))[0]:
-            return answer.result()
+        if (await asyncio.wait({response}, timeout=RESPONSE_TIMEOUT_S / _LOOKS))[0]:
+            return response.result()
     raise TimeoutError

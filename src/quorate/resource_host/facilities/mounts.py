@@ -46,7 +46,7 @@ from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, ProgramReq
 
 PROGRAM_TIMEOUT_S: Final = 86_400.0
 """The last-resort timeout for `mount` and `umount`. Normally the resource's own timeout cancels them."""
-ANSWER_LIMIT_S: Final = 5.0
+SERVER_TIMEOUT_S: Final = 5.0
 """The timeout for the server of a network file system to respond."""
 CHECK_INTERVAL_S: Final = 0.02
 HANG_CHECK_S: Final = 1.0
@@ -61,7 +61,7 @@ MAX_NAMED: Final = 3
 
 
 class HostedMounts(Mounts):
-    """Mounts the file systems of one resource. `ask` sends a request to the daemon."""
+    """Mounts the file systems of one resource. `send_request` sends a request to the daemon."""
 
     def __init__(
         self,
@@ -69,14 +69,14 @@ class HostedMounts(Mounts):
         handles: HandlesClient,
         lease_is_valid: Callable[[], bool],
         log: Callable[[str], None],
-        ask: Callable[[ProgramRequest], Awaitable[ProgramAnswer]],
+        send_request: Callable[[ProgramRequest], Awaitable[ProgramAnswer]],
         on_stuck: Callable[[bool], None] = lambda _: None,
         outages: Outages | None = None,
     ) -> None:
         """`on_stuck` is called on each `cut` with whether a hung disk prevents it."""
         self._on_stuck, self._outages = on_stuck, outages or Outages()
         self._watch: DiskWatch | None = None
-        self._ask = ask
+        self._send_request = send_request
         self._resource_id = resource_id
         self._handles = handles
         self._lease_is_valid = lease_is_valid
@@ -100,11 +100,11 @@ class HostedMounts(Mounts):
                 )
             except (OSError, DiskNotResponding) as problem:
                 raise DeviceMissing(f"this node cannot read {device}: {problem}") from problem
-        answer = await self._ask(ProgramRequest(method="PUT", path=DISKS, body=encode(disks)))
-        if answer.status == HTTPStatus.LOCKED:
-            raise DiskTaken(refusal_words(answer))
-        if answer.status != DONE.status:
-            raise MountFailed(f"the cluster cannot say if another resource has the disk: {refusal_words(answer)}")
+        response = await self._send_request(ProgramRequest(method="PUT", path=DISKS, body=encode(disks)))
+        if response.status == HTTPStatus.LOCKED:
+            raise DiskTaken(refusal_words(response))
+        if response.status != DONE.status:
+            raise MountFailed(f"the cluster cannot say if another resource has the disk: {refusal_words(response)}")
         # Unmounting a file system that is left from an earlier lease writes its stale superblock. So unmount it before
         # this node takes over the last owner's reservation, while the disk still rejects that write.
         for device in devices:
@@ -147,7 +147,7 @@ class HostedMounts(Mounts):
         if not is_network_source(device):
             return True
         # The kernel can wait for the server forever, so query it from a subprocess.
-        return (await ChildProgram(("stat", "--file-system", point), timeout_s=ANSWER_LIMIT_S).run()).status == 0
+        return (await ChildProgram(("stat", "--file-system", point), timeout_s=SERVER_TIMEOUT_S).run()).status == 0
 
     @override
     async def mount(self, device: str, point: str, file_system: str, options: str, password: str = "") -> None:

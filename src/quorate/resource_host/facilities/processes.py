@@ -391,8 +391,8 @@ class LimitedPrograms:
         try:
             return ProgramLimits(program, ProgramGroup(first_controllers(), self._names, limits))
         except LimitsUnavailable as problem:
-            asked = {"max_processes": limits.processes, "max_memory_mib": limits.memory_mib}
-            limits_text = " and ".join(f"{name}={value}" for name, value in asked.items() if value)
+            requested = {"max_processes": limits.processes, "max_memory_mib": limits.memory_mib}
+            limits_text = " and ".join(f"{name}={value}" for name, value in requested.items() if value)
             raise CannotLimit(
                 f"this node cannot limit the program to {limits_text}: {problem}. Let systemd start the node with "
                 "Delegate=yes, or set the property to 0"

@@ -28,11 +28,11 @@ BODY_LIMIT_BYTES: Final = 32_768
 async def serve_request(
     reader: asyncio.StreamReader,
     writer: asyncio.StreamWriter,
-    answer: Callable[[ProgramRequest], Coroutine[object, object, ProgramAnswer]],
+    handler: Callable[[ProgramRequest], Coroutine[object, object, ProgramAnswer]],
     *,
     from_root: bool,
 ) -> None:
-    """Read the request from a connection, and send the response that `answer` returns for it.
+    """Read the request from a connection, and send the response that `handler` returns for it.
 
     Send nothing if the program closes the connection, or sends its request too slowly.
     """
@@ -49,7 +49,7 @@ async def serve_request(
         _send(http, writer, refusal(413, error("program_request_too_large", limit=BODY_LIMIT_BYTES)))
         return
     # A program that waits for a response may disconnect. Without this check, its connection would stay open.
-    answering = start_task(answer(request), "answer", raises=Exception)
+    answering = start_task(handler(request), "answer", raises=Exception)
     closing = start_task(_until_left(writer), "end of the connection", raises=OSError)
     try:
         await asyncio.wait({answering, closing}, return_when=asyncio.FIRST_COMPLETED)
@@ -113,13 +113,13 @@ def _request(head: h11.Request, body: bytes, *, from_root: bool) -> ProgramReque
     )
 
 
-def _send(http: h11.Connection, writer: asyncio.StreamWriter, answer: ProgramAnswer) -> None:
+def _send(http: h11.Connection, writer: asyncio.StreamWriter, result: ProgramAnswer) -> None:
     headers = [("Connection", "close")]
-    if answer.status != 204:
-        headers.append(("Content-Length", str(len(answer.body))))
-        headers.append(("Content-Type", "application/json" if answer.is_json else "application/octet-stream"))
-    if answer.version:
-        headers.append(("ETag", f'"{answer.version}"'))
-    response = h11.Response(status_code=answer.status, headers=headers)
-    for event in (response, h11.Data(data=answer.body), h11.EndOfMessage()):
+    if result.status != 204:
+        headers.append(("Content-Length", str(len(result.body))))
+        headers.append(("Content-Type", "application/json" if result.is_json else "application/octet-stream"))
+    if result.version:
+        headers.append(("ETag", f'"{result.version}"'))
+    response = h11.Response(status_code=result.status, headers=headers)
+    for event in (response, h11.Data(data=result.body), h11.EndOfMessage()):
         writer.write(http.send(event) or b"")

@@ -34,13 +34,13 @@ _CREDENTIALS: Final = struct.Struct("3i")
 
 
 class ProgramSocket:
-    """The socket through which the programs of one resource reach the cluster. `answer` handles a request."""
+    """The socket through which the programs of one resource reach the cluster. `handler` handles a request."""
 
     def __init__(
-        self, path: Path, answer: Callable[[ProgramRequest], Coroutine[object, object, ProgramAnswer]]
+        self, path: Path, handler: Callable[[ProgramRequest], Coroutine[object, object, ProgramAnswer]]
     ) -> None:
         self._path = path
-        self._answer = answer
+        self._handler = handler
         self._listener: socket.socket | None = None
         self._connections: set[asyncio.Task[None]] = set()
         self._next_s = 0.0
@@ -122,6 +122,6 @@ class ProgramSocket:
         )
         reader, writer = await asyncio.open_unix_connection(sock=connection)
         try:
-            await serve_request(reader, writer, self._answer, from_root=user == 0)
+            await serve_request(reader, writer, self._handler, from_root=user == 0)
         finally:
             writer.close()

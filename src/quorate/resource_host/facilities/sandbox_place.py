@@ -11,8 +11,8 @@ from quorate.files.control_groups import cgroup_directory, cgroup_of
 from quorate.files.mounts import mounts_are_shared
 from quorate.sdk.facilities import CannotStart
 
-_asking = asyncio.Lock()
-_answer: list[Path | None] = []
+_lock = asyncio.Lock()
+_cached: list[Path | None] = []
 """The cached result, once there is one. All sandboxes of a host must be alike, because they read the same PID files."""
 
 
@@ -21,10 +21,10 @@ async def parent_of_sandboxes() -> Path | None:
 
     Return None unless systemd kills that whole cgroup as soon as the sentinel, this process's parent, dies.
     """
-    async with _asking:
-        if not _answer:
-            _answer.append(await _find_parent())
-    return _answer[0]
+    async with _lock:
+        if not _cached:
+            _cached.append(await _find_parent())
+    return _cached[0]
 
 
 async def _find_parent() -> Path | None:

@@ -22,35 +22,35 @@ class _Refusal(Value, frozen=True, kw_only=True):
 
 
 class HostedValues(StoredValues):
-    """The stored values of one resource. `ask` sends a request to the daemon."""
+    """The stored values of one resource. `send_request` sends a request to the daemon."""
 
-    def __init__(self, ask: Callable[[ProgramRequest], Awaitable[ProgramAnswer]]) -> None:
-        self._ask = ask
+    def __init__(self, send_request: Callable[[ProgramRequest], Awaitable[ProgramAnswer]]) -> None:
+        self._send_request = send_request
 
     @override
     async def read(self, name: str) -> bytes | None:
-        answer = await self._ask(ProgramRequest(method="GET", path=PREFIX + name, sender="type"))
-        if answer.status == HTTPStatus.NOT_FOUND:
+        response = await self._send_request(ProgramRequest(method="GET", path=PREFIX + name, sender="type"))
+        if response.status == HTTPStatus.NOT_FOUND:
             return None
-        _raise_refusal(answer)
-        return answer.body
+        _raise_refusal(response)
+        return response.body
 
     @override
     async def write(self, name: str, value: bytes | None) -> None:
         method = "DELETE" if value is None else "PUT"
         request = ProgramRequest(method=method, path=PREFIX + name, body=value or b"", sender="type")
-        _raise_refusal(await self._ask(request))
+        _raise_refusal(await self._send_request(request))
 
 
-def _raise_refusal(answer: ProgramAnswer) -> None:
-    if answer.status >= HTTPStatus.MULTIPLE_CHOICES:
-        raise NotStored(refusal_words(answer))
+def _raise_refusal(response: ProgramAnswer) -> None:
+    if response.status >= HTTPStatus.MULTIPLE_CHOICES:
+        raise NotStored(refusal_words(response))
 
 
-def refusal_words(answer: ProgramAnswer) -> str:
+def refusal_words(response: ProgramAnswer) -> str:
     """Return why the daemon has rejected a request."""
     try:
-        problems = decode(answer.body, _Refusal, "answer").problems
+        problems = decode(response.body, _Refusal, "answer").problems
     except Damaged:
         problems = ()
-    return "; ".join(problem.what for problem in problems) or f"status {answer.status}"
+    return "; ".join(problem.what for problem in problems) or f"status {response.status}"

@@ -358,9 +358,9 @@ class Instance:
         """Call the type's `prepare` after its current call, unless the resource is starting or running."""
         self._calls.spawn("prepare", self._prepare())
 
-    def control(self, request_id: int, verb: str, body: Json, answer: Callable[[ControlAnswer], None]) -> None:
-        """Call the type's `control`, and pass the result to the callback `answer`."""
-        self._calls.spawn("control", self._control(request_id, verb, body, answer))
+    def control(self, request_id: int, verb: str, body: Json, respond: Callable[[ControlAnswer], None]) -> None:
+        """Call the type's `control`, and pass the result to the callback `respond`."""
+        self._calls.spawn("control", self._control(request_id, verb, body, respond))
 
     def log(self, text: str, *, level: LogLevel = "info") -> None:
         """Write one line about the resource to the cluster log."""
@@ -511,16 +511,16 @@ class Instance:
         detail, before_s, began_s = "the thorough health check failed", paused_s(), boot_time_s()
         async with self._calls.alone(poll.value):
             try:
-                answer: object = await call_type(check)
+                result: object = await call_type(check)
             except (ResourceProblem, FacilityError) as problem:
                 alive, detail = False, readable(problem)
             except Exception as cause:  # noqa: BLE001 - a type may raise anything
                 self._calls.log_traceback(poll.value)
                 alive, detail = False, readable(f"{poll.value} raised {cause!r}")
             else:
-                alive = answer is True
-                if not isinstance(answer, bool):
-                    detail = readable(f"{poll.value} returned {answer!r}, and not True or False")
+                alive = result is True
+                if not isinstance(result, bool):
+                    detail = readable(f"{poll.value} returned {result!r}, and not True or False")
         if not alive and paused_s() != before_s:  # a suspension has disturbed the check
             await self._poll(poll)
             return
@@ -543,7 +543,7 @@ class Instance:
             except Exception:  # noqa: BLE001 - a hint; what is wrong will show when it comes online
                 self._calls.log_traceback("prepare")
 
-    async def _control(self, request_id: int, verb: str, body: Json, answer: Callable[[ControlAnswer], None]) -> None:
+    async def _control(self, request_id: int, verb: str, body: Json, respond: Callable[[ControlAnswer], None]) -> None:
         reply = ControlAnswer(request_id, problem="the operation was interrupted, because the resource is being killed")
         try:
             async with self._calls.alone(f"control {verb}"):
@@ -557,7 +557,7 @@ class Instance:
             self._calls.log_traceback(verb)
             reply = ControlAnswer(request_id, problem=readable(repr(problem)))
         finally:
-            answer(reply)
+            respond(reply)
 
     def _set_timer(self) -> None:
         if self._timer is not None:

@@ -17,7 +17,7 @@ import msgspec
 
 from quorate.resources.cloud.manifest import Settings
 from quorate.runtime.direct_http import DirectHttpClient
-from quorate.runtime.http_requests import HttpRequest, NoAnswer
+from quorate.runtime.http_requests import HttpRequest, NoResponse
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CallEnd
@@ -71,14 +71,14 @@ class Provider(ABC):
 
         def send() -> str:
             with contextlib.closing(DirectHttpClient(None)) as client:
-                answer = client.send(request)
-            if answer.status != 200:
-                raise CloudError(f"the metadata service responds to {url} with status {answer.status}")
-            return answer.content.decode().strip()
+                response = client.send(request)
+            if response.status != 200:
+                raise CloudError(f"the metadata service responds to {url} with status {response.status}")
+            return response.content.decode().strip()
 
         try:
             return await in_thread(send)
-        except (NoAnswer, ValueError) as problem:
+        except (NoResponse, ValueError) as problem:
             raise CloudError(
                 f"the metadata service at {self._settings.metadata_url} does not respond: {problem}"
             ) from problem
@@ -114,14 +114,16 @@ class _Aws(Provider):
     async def identify(self) -> None:
         token = await self._metadata("latest/api/token", {"X-aws-ec2-metadata-token-ttl-seconds": "60"}, "PUT")
 
-        async def ask(path: str) -> str:
+        async def query_metadata(path: str) -> str:
             return await self._metadata(f"latest/meta-data/{path}", {"X-aws-ec2-metadata-token": token})
 
-        self._region = await ask("placement/region")
-        self._interface = await ask(f"network/interfaces/macs/{await self._choose_card(ask)}/interface-id")
+        self._region = await query_metadata("placement/region")
+        self._interface = await query_metadata(
+            f"network/interfaces/macs/{await self._choose_card(query_metadata)}/interface-id"
+        )
 
     @abstractmethod
-    async def _choose_card(self, ask: Callable[[str], Awaitable[str]]) -> str:
+    async def _choose_card(self, query_metadata: Callable[[str], Awaitable[str]]) -> str:
         """Return the MAC address of the network interface that should receive the traffic."""
 
     def _is_in(self, networks: str) -> bool:
@@ -147,9 +149,9 @@ class AwsRoute(_Aws):
         return str(ip_network(self._address))
 
     @override
-    async def _choose_card(self, ask: Callable[[str], Awaitable[str]]) -> str:
-        card = await ask("mac")
-        if self._is_in(await ask(f"network/interfaces/macs/{card}/vpc-ipv4-cidr-blocks")):
+    async def _choose_card(self, query_metadata: Callable[[str], Awaitable[str]]) -> str:
+        card = await query_metadata("mac")
+        if self._is_in(await query_metadata(f"network/interfaces/macs/{card}/vpc-ipv4-cidr-blocks")):
             raise CloudError(f"{self._address} is inside the VPC; aws-route needs an address outside of it")
         return card
 
@@ -195,9 +197,9 @@ class AwsPrivate(_Aws):
     """A secondary private IPv4 address, which stays in its subnet. An Elastic IP address follows it."""
 
     @override
-    async def _choose_card(self, ask: Callable[[str], Awaitable[str]]) -> str:
-        for card in (await ask("network/interfaces/macs/")).replace("/", " ").split():
-            if self._is_in(await ask(f"network/interfaces/macs/{card}/subnet-ipv4-cidr-block")):
+    async def _choose_card(self, query_metadata: Callable[[str], Awaitable[str]]) -> str:
+        for card in (await query_metadata("network/interfaces/macs/")).replace("/", " ").split():
+            if self._is_in(await query_metadata(f"network/interfaces/macs/{card}/subnet-ipv4-cidr-block")):
                 return card
         raise CloudError(f"{self._address} is in no IPv4 subnet of this node; between subnets, use aws-route")
 

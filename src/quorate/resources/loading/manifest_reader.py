@@ -6,22 +6,22 @@ import os
 import sys
 
 from quorate.model.base import encode
-from quorate.resources.loading.own_types import ManifestAnswer, TypeUnusable, manifest_in_code, versioned_manifest
+from quorate.resources.loading.own_types import ManifestResult, TypeUnusable, manifest_in_code, versioned_manifest
 
 
 def main() -> None:
-    """Load the type named by the first argument, and print a `ManifestAnswer`. Discard the type's own output.
+    """Load the type named by the first argument, and print a `ManifestResult`. Discard the type's own output.
 
     If the second argument is `-`, read the type's source code from stdin.
     """
     name, code = sys.argv[1], sys.stdin.buffer.read() if sys.argv[2:] == ["-"] else None
-    with os.fdopen(os.dup(1), "wb") as answer, open(os.devnull, "wb") as nothing:  # noqa: PTH123 - a device
+    with os.fdopen(os.dup(1), "wb") as stdout, open(os.devnull, "wb") as nothing:  # noqa: PTH123 - a device
         os.dup2(nothing.fileno(), 1)
         try:
-            found = ManifestAnswer(manifest=versioned_manifest(name) if code is None else manifest_in_code(name, code))
+            found = ManifestResult(manifest=versioned_manifest(name) if code is None else manifest_in_code(name, code))
         except TypeUnusable as problem:
-            found = ManifestAnswer(problem=str(problem))
-        answer.write(encode(found))
+            found = ManifestResult(problem=str(problem))
+        stdout.write(encode(found))
 
 
 if __name__ == "__main__":

@@ -35,7 +35,7 @@ from quorate.runtime.process_setup import quorate_environment
 from quorate.sdk.resource_type import ResourceType
 
 ENTRY_POINTS: Final = "quorate.types"
-ANSWER_LIMIT_S: Final = 10.0
+LOAD_TIMEOUT_S: Final = 10.0
 RETRY_S: Final = 60.0
 """Seconds before retrying a type whose load timed out. The machine may have been busy."""
 
@@ -46,11 +46,11 @@ class TypeUnusable(ValueError):
     """Raised if this node cannot use a type. The message says why."""
 
 
-class _NoAnswer(Exception):
+class _NoResponse(Exception):
     """Raised if the subprocess that loads a type returns no valid response."""
 
 
-class ManifestAnswer(Value, frozen=True, kw_only=True):
+class ManifestResult(Value, frozen=True, kw_only=True):
     """The result of the subprocess that loads a type: the manifest, or why the type is unusable."""
 
     manifest: Manifest | None = None
@@ -106,28 +106,28 @@ def read_manifest(name: str) -> Manifest:
     """
     place = _place(name)
     version = f"{place} {_changed_ns(place)} {_package_version(name)}"
-    silent = TypeUnusable(f"{place} was not loaded within {ANSWER_LIMIT_S:g} s, or terminated the process")
+    silent = TypeUnusable(f"{place} was not loaded within {LOAD_TIMEOUT_S:g} s, or terminated the process")
     if time.monotonic() < _silent_until_s.get((name, version), 0.0):
         raise silent
     try:
-        answer = _ask(name, version)
-    except _NoAnswer:
+        result = _read_cached(name, version)
+    except _NoResponse:
         _silent_until_s[name, version] = time.monotonic() + RETRY_S
         raise silent from None
-    if answer.manifest is None:
-        raise TypeUnusable(answer.problem)
-    return answer.manifest
+    if result.manifest is None:
+        raise TypeUnusable(result.problem)
+    return result.manifest
 
 
 def read_manifest_of_code(name: str, code: str) -> Manifest:
     """Return the manifest in a type's source code, which runs in a subprocess. Raises TypeUnusable."""
     try:
-        answer = _run_reader(name, "-", code=code.encode())
-    except _NoAnswer:
-        raise TypeUnusable(f"it was not loaded within {ANSWER_LIMIT_S:g} s, or terminated the process") from None
-    if answer.manifest is None:
-        raise TypeUnusable(answer.problem)
-    return answer.manifest
+        result = _run_reader(name, "-", code=code.encode())
+    except _NoResponse:
+        raise TypeUnusable(f"it was not loaded within {LOAD_TIMEOUT_S:g} s, or terminated the process") from None
+    if result.manifest is None:
+        raise TypeUnusable(result.problem)
+    return result.manifest
 
 
 def _place(name: str) -> Path | str:
@@ -243,26 +243,26 @@ def _class_in_package(place: str) -> object:
 
 
 @functools.lru_cache(maxsize=512)
-def _ask(name: str, version: str) -> ManifestAnswer:
+def _read_cached(name: str, version: str) -> ManifestResult:
     """Load a type in a subprocess, and cache the result. `version` is only part of the cache key.
 
-    Raise `_NoAnswer`, which is not cached, if there is no response.
+    Raise `_NoResponse`, which is not cached, if there is no response.
     """
     del version
     return _run_reader(name)
 
 
-def _run_reader(*arguments: str, code: bytes = b"") -> ManifestAnswer:
+def _run_reader(*arguments: str, code: bytes = b"") -> ManifestResult:
     words = python_module("quorate.resources.loading.manifest_reader", *arguments)
     text = (
-        ChildProgram(words, timeout_s=ANSWER_LIMIT_S, input=code, errors="dropped", environment=quorate_environment())
+        ChildProgram(words, timeout_s=LOAD_TIMEOUT_S, input=code, errors="dropped", environment=quorate_environment())
         .run_blocking()
         .output
     )
     try:
-        return msgspec.json.decode(text, type=prepared(ManifestAnswer))
+        return msgspec.json.decode(text, type=prepared(ManifestResult))
     except msgspec.DecodeError:
-        raise _NoAnswer from None
+        raise _NoResponse from None
 
 
 _silent_until_s: Final[dict[tuple[str, str], float]] = {}

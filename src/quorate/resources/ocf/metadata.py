@@ -21,7 +21,7 @@ from quorate.model.base import LocalValue
 from quorate.runtime.child_programs import MAX_BYTES, ChildProgram
 
 ROOT: Final = Path("/usr/lib/ocf")
-ANSWER_LIMIT_S: Final = 10.0
+METADATA_TIMEOUT_S: Final = 10.0
 DEFAULT_TIMEOUT_MS: Final = 60_000
 
 _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.+-]{0,63}")
@@ -90,7 +90,7 @@ def _read(path: Path, provider: str, size: int, changed_ns: int) -> AgentMetadat
     environment = {"PATH": f"{os.defpath}:/usr/sbin:/sbin", "LANG": "C.UTF-8", "OCF_ROOT": str(ROOT)}
     environment |= {"OCF_RESOURCE_PROVIDER": provider, "OCF_RESOURCE_TYPE": path.name, "HA_LOGFACILITY": "none"}
     program = ChildProgram(
-        (str(path), "meta-data"), timeout_s=ANSWER_LIMIT_S, errors="dropped", environment=environment
+        (str(path), "meta-data"), timeout_s=METADATA_TIMEOUT_S, errors="dropped", environment=environment
     )
     try:
         output = program.run_blocking().output

@@ -205,7 +205,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
             self._follows.clear()
             await super().terminate()  # the next check starts it again
             raise ResourceFailed(failure_text("monitor", monitor))
-        self._score = await self._ask_for_score()
+        self._score = await self._query_score()
         await self._read_followed()
 
     async def _end_watch(self) -> None:
@@ -294,7 +294,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         except ET.ParseError:
             raise ResourceFailed(f"the cluster does not say where the instances run: {end.text}") from None
 
-    async def _ask_for_score(self) -> int | None:
+    async def _query_score(self) -> int | None:
         """Return the promotion score that the agent has set for this node. Return None if there is none."""
         words = (str(PACEMAKER / "crm_master"), "-l", "reboot", "-G", "-q")
         end = await self._run(words, await self._environment("monitor", 0), SHIM_TIMEOUT_MS)

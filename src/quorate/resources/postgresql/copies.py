@@ -27,7 +27,7 @@ from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
 
 COPY_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
-ASK_LIMIT_S: Final = 1.0
+QUERY_TIMEOUT_S: Final = 1.0
 """The timeout for a query to the primary. It is short because the cluster may want to seal this replica."""
 FIRST_PAUSE_S: Final = 1.0
 LONGEST_PAUSE_S: Final = 300.0
@@ -57,11 +57,11 @@ class Rebuilder:
         self._server = server
         self._logins = logins
 
-    async def ask(self, primary: Replica) -> PrimaryState | None:
+    async def query_state(self, primary: Replica) -> PrimaryState | None:
         """Query a primary's WAL state. Return None if it does not respond, or is not promoted soon."""
         slot = [create_slot(slot_name(self._context.node))] * self._server.syncs_slots
         try:
-            rows = await self._ask(primary, AWAIT_PROMOTION, *slot, PRIMARY_QUERY, timeout_s=ASK_LIMIT_S)
+            rows = await self._query(primary, AWAIT_PROMOTION, *slot, PRIMARY_QUERY, timeout_s=QUERY_TIMEOUT_S)
         except QueryFailed as problem:
             place = f"{primary.node} ({primary.address}, port {self._server.settings.port})"
             self.silence = f"it cannot reach the primary on {place}: {problem}"
@@ -73,21 +73,23 @@ class Rebuilder:
         self.refusal, self.silence = "", "" if rows else f"the server on {primary.node} is no primary"
         return read_primary(rows)
 
-    async def answers_at(self, primary: Replica, wanted: Settings) -> bool:
+    async def responds_at(self, primary: Replica, wanted: Settings) -> bool:
         """Return True if the primary responds on the port in `wanted`."""
         try:
-            return bool(await self._ask(primary, IS_PRIMARY, timeout_s=ASK_LIMIT_S, settings=wanted))
+            return bool(await self._query(primary, IS_PRIMARY, timeout_s=QUERY_TIMEOUT_S, settings=wanted))
         except QueryFailed:
             return False
 
     async def failover_slots(self, primary: Replica) -> list[str]:
         """Return the logical slots of the primary that should survive a failover. Raise QueryFailed."""
-        return [name for (name,) in await self._ask(primary, FAILOVER_SLOTS, timeout_s=ASK_LIMIT_S)]
+        return [name for (name,) in await self._query(primary, FAILOVER_SLOTS, timeout_s=QUERY_TIMEOUT_S)]
 
     async def make_tablespaces(self, primary: Replica) -> None:
         """Create directories for the primary's new tablespaces, or the standby would exit. Raise ResourceFailed."""
         with contextlib.suppress(QueryFailed):
-            directories = [directory for (directory,) in await self._ask(primary, TABLESPACES, timeout_s=ASK_LIMIT_S)]
+            directories = [
+                directory for (directory,) in await self._query(primary, TABLESPACES, timeout_s=QUERY_TIMEOUT_S)
+            ]
             end = await self._server.run(
                 *shell_command(MAKE_TABLESPACES, self._server.settings.data_folder, *directories)
             )
@@ -95,7 +97,7 @@ class Rebuilder:
                 user = self._server.settings.user
                 raise ResourceFailed(f"a tablespace needs an empty directory that belongs to {user} ({end.text})")
 
-    async def _ask(
+    async def _query(
         self, primary: Replica, *statements: str, timeout_s: float, settings: Settings | None = None
     ) -> list[Row]:
         rows = list[Row]()
@@ -103,7 +105,7 @@ class Rebuilder:
             async with asyncio.timeout(timeout_s):
                 with contextlib.closing(await self._log_in(primary, settings or self._server.settings)) as session:
                     for statement in statements:
-                        rows += await session.ask(statement)
+                        rows += await session.execute(statement)
         except TimeoutError:
             raise QueryFailed(f"no response within {timeout_s:g} s") from None
         return rows
@@ -127,10 +129,12 @@ class Rebuilder:
         found = await self._directories.look(self._server.settings)
         if found.usable or found.has_diverged:
             await self._require_same_database(primary)
-        if await self.ask(primary) is None:  # the response says which application_name the standby must use
+        if await self.query_state(primary) is None:  # the response says which application_name the standby must use
             raise ResourceFailed(self.refusal or self.silence)
         try:
-            tablespaces = [directory for (directory,) in await self._ask(primary, TABLESPACES, timeout_s=ASK_LIMIT_S)]
+            tablespaces = [
+                directory for (directory,) in await self._query(primary, TABLESPACES, timeout_s=QUERY_TIMEOUT_S)
+            ]
         except QueryFailed as problem:
             raise ResourceFailed(f"the primary does not respond: {problem}") from problem
         await self._directories.replaceable(self._server.settings, tablespaces)
@@ -166,7 +170,7 @@ class Rebuilder:
         if found.usable:
             try:
                 # pg_rewind sees a new timeline only after the primary's first checkpoint.
-                await self._ask(primary, "CHECKPOINT", timeout_s=COPY_TIMEOUT_MS / 1000)
+                await self._query(primary, "CHECKPOINT", timeout_s=COPY_TIMEOUT_MS / 1000)
             except QueryFailed as problem:
                 raise ResourceFailed(f"the primary does not respond: {problem}") from problem
         assert self._logins.accepted is not None
@@ -181,7 +185,7 @@ class Rebuilder:
             await self._base_backup(primary, source, directories)
 
     async def _require_same_database(self, primary: Replica) -> None:
-        wanted, own = await self.ask(primary), await self._server.control_data()
+        wanted, own = await self.query_state(primary), await self._server.control_data()
         if wanted is None:
             raise ResourceFailed(self.refusal or f"{primary.node} does not say which database it has")
         if own.data != wanted.data:
@@ -246,7 +250,7 @@ class Rebuilder:
         while True:
             await asyncio.sleep(PROGRESS_S)
             with contextlib.suppress(QueryFailed):
-                for sent, total in await self._ask(primary, BASE_BACKUP_PROGRESS, timeout_s=ASK_LIMIT_S):
+                for sent, total in await self._query(primary, BASE_BACKUP_PROGRESS, timeout_s=QUERY_TIMEOUT_S):
                     self.progress = f"{detail}: {100 * int(sent) // int(total)} % of {size_text(int(total))}"
 
     async def _run(self, detail: str, program: str, *arguments: str) -> CallEnd:

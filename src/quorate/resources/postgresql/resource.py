@@ -195,7 +195,7 @@ class Postgresql(ReplicatedType):
         if await other.is_given_up(settings, self.given_up):
             self._server.settings = settings
             await self._setting.write()
-            if await self._rebuilder.ask(primary) is None:
+            if await self._rebuilder.query_state(primary) is None:
                 raise ResourceFailed(self._rebuilder.refusal or self._rebuilder.silence)
             await other.give_up(settings)
 
@@ -212,9 +212,9 @@ class Postgresql(ReplicatedType):
         await self._setting.write()
         tablespaces = await self._rebuilder.check(primary)
         with self._rebuilder.attempt(primary):
-            ask, after_adoption = partial(self._rebuilder.ask, primary), bool(self.given_up)
+            query_primary, after_adoption = partial(self._rebuilder.query_state, primary), bool(self.given_up)
             await self._rebuilder.replace(
-                primary, tablespaces, lambda: self._backups.seed_replica(ask, after_adoption=after_adoption)
+                primary, tablespaces, lambda: self._backups.seed_replica(query_primary, after_adoption=after_adoption)
             )
             await self._changes.look_at_programs(settings)  # the copied data determine the version
             await self._setting.write(primary)
@@ -236,7 +236,7 @@ class Postgresql(ReplicatedType):
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(READY_TIMEOUT_S):
                     return await self._server.wait_until_ready()
-            await self._rebuilder.ask(primary)
+            await self._rebuilder.query_state(primary)
             await self._setting.write_credentials()
             if await self._server.misses_log():
                 raise ResourceFailed(f"{primary.node} has removed WAL that the base backup needs; raise wal_keep_size")
@@ -286,7 +286,7 @@ class Postgresql(ReplicatedType):
             position = self._sealed_at or await self._standby_position()
             if position is None:
                 return False
-            if (primary := await self._rebuilder.ask(self._followed)) is None:
+            if (primary := await self._rebuilder.query_state(self._followed)) is None:
                 return False
             self._fits = primary.can_continue(position)
             await self._setting.write_credentials()  # the primary has just accepted them
@@ -385,7 +385,7 @@ class Postgresql(ReplicatedType):
         if not found.usable:  # PostgreSQL itself notices missing data only after a minute
             return "somebody has promoted it" if found.has_diverged else "its data are missing"
         wanted, primary = self.read_settings(Settings), self._followed
-        if self._has_other_port and primary is not None and await self._rebuilder.answers_at(primary, wanted):
+        if self._has_other_port and primary is not None and await self._rebuilder.responds_at(primary, wanted):
             return "the primary uses another port"
         if (
             self._log.refusal

@@ -265,7 +265,7 @@ class Server:
             async with asyncio.timeout(timeout_s):
                 session = await self.session(kind)
                 for statement in statements:
-                    rows += await session.ask(statement)
+                    rows += await session.execute(statement)
         except TimeoutError:
             raise QueryFailed(f"no response within {timeout_s:g} s") from None
         return rows
@@ -286,7 +286,7 @@ class Server:
             session = self._sessions[kind] = await self._open_session(source)
             self.start_result = "answered"
             if not kind:
-                await session.ask(NO_TRANSACTION_LIMIT)
+                await session.execute(NO_TRANSACTION_LIMIT)
         return session
 
     async def _open_session(self, source: str) -> Session:

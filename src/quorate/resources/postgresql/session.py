@@ -69,7 +69,7 @@ class Session:
 
         return self._connection.status == pq.ConnStatus.OK
 
-    async def ask(self, statement: str) -> list[Row]:
+    async def execute(self, statement: str) -> list[Row]:
         """Execute a statement, and return its rows. Raise QueryFailed."""
         from psycopg import Error, pq
 
@@ -92,7 +92,7 @@ class Session:
             raise QueryRefused(problem)
         return rows
 
-    async def ask_until_done(self, statement: str) -> list[Row]:
+    async def execute_with_retry(self, statement: str) -> list[Row]:
         """Execute a statement, and retry it whenever the server cancels it. Raise QueryFailed.
 
         On a busy machine, a short `statement_timeout` can cancel any statement. PostgreSQL then sometimes reports a
@@ -100,7 +100,7 @@ class Session:
         """
         while True:
             try:
-                return await self.ask(statement)
+                return await self.execute(statement)
             except QueryRefused as problem:
                 if "canceling statement" not in str(problem):
                     raise

@@ -180,11 +180,11 @@ class LoadedSetting:
         session = await self._server.session()
         try:
             async with asyncio.timeout(TIMEOUT_S):
-                await session.ask_until_done(WAIT_FOR_OTHERS)
+                await session.execute_with_retry(WAIT_FOR_OTHERS)
                 session.warnings.clear()
                 while not any(HELD_BACK in warning for warning in session.warnings):
-                    await session.ask_until_done(COMMIT)
-                await session.ask_until_done(f"RESET ALL; {NO_TRANSACTION_LIMIT}")
+                    await session.execute_with_retry(COMMIT)
+                await session.execute_with_retry(f"RESET ALL; {NO_TRANSACTION_LIMIT}")
         except TimeoutError:
             raise ResourceFailed("PostgreSQL acknowledges changes, although no other node has them") from None
         except BaseException:

@@ -23,7 +23,7 @@ from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
 from quorate.resources.redis.changeover import Changeover
 from quorate.resources.redis.manifest import MANIFEST, Settings
-from quorate.resources.redis.server import NO_STATE, NoAnswer, Server, ports_of
+from quorate.resources.redis.server import NO_STATE, CommandFailed, Server, ports_of
 from quorate.resources.redis.state import RedisState
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.overriding import override
@@ -183,7 +183,7 @@ class Redis(ReplicatedType):
             return state.is_synchronized or state.is_copying
         try:
             said = await self._server.send("INFO", "replication")
-        except NoAnswer:
+        except CommandFailed:
             return True
         return "master_link_status:up" in said or "master_sync_in_progress:1" in said
 
@@ -202,7 +202,7 @@ class Redis(ReplicatedType):
                     await self._send_primary(primary)
                 elif server.follows_plain or state is None or not (state.is_synchronized or state.is_copying):
                     await self._send_primary(primary)  # Redis ignores it if nothing has changed
-        except (NoAnswer, ResourceProblem) as problem:
+        except (CommandFailed, ResourceProblem) as problem:
             self._access_problem = f"the certificates and rights of Redis were not renewed: {problem}"
         else:
             self._access_problem = ""
@@ -296,7 +296,7 @@ class Redis(ReplicatedType):
         else:
             try:
                 await self._server.send(*written.library())
-            except NoAnswer:  # Redis rejects writes now, for example at maxmemory
+            except CommandFailed:  # Redis rejects writes now, for example at maxmemory
                 return state
         return await self._read_mark(written)
 
@@ -388,7 +388,7 @@ class Redis(ReplicatedType):
     async def _store(self, state: RedisState) -> None:
         try:
             await self._server.store(replace(state, is_secured=self._server.is_secured))
-        except NoAnswer as problem:
+        except CommandFailed as problem:
             raise ResourceFailed(f"Redis does not store the generation of its data: {problem}") from problem
 
     async def _send(self, *command: str) -> str:
@@ -405,8 +405,8 @@ class Redis(ReplicatedType):
 
 @contextlib.contextmanager
 def _as_failure() -> Iterator[None]:
-    """Convert `NoAnswer` into ResourceFailed."""
+    """Convert `CommandFailed` into ResourceFailed."""
     try:
         yield
-    except NoAnswer as problem:
+    except CommandFailed as problem:
         raise ResourceFailed(f"Redis does not respond as expected: {problem}") from problem

@@ -53,7 +53,7 @@ HAS_ANY: Final = read_script(__file__, "has-any")
 READ_IDENTITY: Final = read_script(__file__, "read-identity", REDIS_IDENTITY=REDIS_IDENTITY)
 
 
-class NoAnswer(Exception):
+class CommandFailed(Exception):
     """Raised if the server rejected a command or did not respond. The message says why."""
 
 
@@ -168,7 +168,7 @@ class Server:
     async def _wait_until_ready(self) -> None:
         interval_s = INTERVAL_S
         while True:
-            with contextlib.suppress(NoAnswer):  # with some settings, a replica without a primary rejects PING
+            with contextlib.suppress(CommandFailed):  # with some settings, a replica without a primary rejects PING
                 if "loading:0" in (await self.send("INFO", "persistence")).split():
                     return
             if not self._runs:
@@ -210,7 +210,7 @@ class Server:
             raise ResourceFailed(str(problem)) from problem
 
     async def renew(self) -> None:
-        """Make the running server use the current credentials. Raise NoAnswer or ResourceFailed."""
+        """Make the running server use the current credentials. Raise CommandFailed or ResourceFailed."""
         previous, current = self._credentials, await self._current_credentials()
         if previous is None or current == previous:
             return
@@ -226,7 +226,7 @@ class Server:
         self._credentials = current
 
     async def secure(self) -> None:
-        """Permanently disable replication with the clients' password. Raise NoAnswer."""
+        """Permanently disable replication with the clients' password. Raise CommandFailed."""
         if self.is_secured:
             return
         if self.follows_plain:
@@ -235,13 +235,13 @@ class Server:
         await self.send("CLIENT", "KILL", "TYPE", "replica", "USER", "default")
         end = await self._call(shell_command(NOTE_SECURED, self.settings.data_folder))
         if end.exit_code != 0:
-            raise NoAnswer(end.text)
+            raise CommandFailed(end.text)
         self.is_secured = True
 
     async def follow(self, address: str | None, *, plain: bool = False) -> None:
         """Follow the primary at `address`, or none.
 
-        With `plain`, connect without TLS, like release 2. Raise NoAnswer.
+        With `plain`, connect without TLS, like release 2. Raise CommandFailed.
         """
         assert self._credentials is not None
         if plain != self.follows_plain:
@@ -254,7 +254,7 @@ class Server:
         await self.send("REPLICAOF", *((address, str(port)) if address else NOBODY))
 
     async def state_at(self, address: str, *, plain: bool) -> RedisState | None:
-        """Query the state of the server at `address`. With `plain`, connect without TLS. Raise NoAnswer."""
+        """Query the state of the server at `address`. With `plain`, connect without TLS. Raise CommandFailed."""
         assert self._credentials is not None
         if plain:
             way, password = ["-p", str(self.settings.port)], self._started_with
@@ -266,7 +266,7 @@ class Server:
     async def send(self, *command: str, secret: str = "") -> str:
         """Send a command to this server, and return the reply. `secret` is a final argument that is kept out of argv.
 
-        Raise NoAnswer if there is no reply, or if it is an error.
+        Raise CommandFailed if there is no reply, or if it is an error.
         """
         options = ("-s", SOCKET, "--user", CLUSTER_USER, *(("-x",) if secret else ()))
         return await self._run_client((*options, *command), self._own_password, secret)
@@ -275,24 +275,24 @@ class Server:
         call = shell_command(SEND, self.settings.data_folder, *words)
         end = await self._call(call, REDISCLI_AUTH=password, LAST_WORD=secret)
         if end.exit_code != 0:
-            raise NoAnswer(end.text)
+            raise CommandFailed(end.text)
         return end.output
 
     async def state(self) -> RedisState | None:
         """Return the state of the data, or None if there are none yet or the server does not respond."""
         try:
             state = await self._stored_state() or await self._lost_state()
-        except NoAnswer as problem:
+        except CommandFailed as problem:
             self.refusal = str(problem)
             return None
         self.refusal = "" if state is not None else f"{NO_STATE}: quorate_state"
         return state
 
     async def _stored_state(self) -> RedisState | None:
-        """Return the state from the cluster's function, or None if that is missing or replaced. Raise NoAnswer."""
+        """Return the state from the cluster's function, or None if that is missing or replaced. Raise CommandFailed."""
         try:
             state = read_state(await self.send(*READ))
-        except NoAnswer as problem:
+        except CommandFailed as problem:
             if NO_STATE in str(problem) or FOREIGN_STATE in str(problem):
                 return None
             raise
@@ -309,11 +309,11 @@ class Server:
         return lost_state(await self.send(*DETAILS), self._known, noted.output.strip())
 
     async def store(self, state: RedisState) -> None:
-        """Store the identity, generation and mark, even if Redis rejects writes from clients. Raise NoAnswer."""
+        """Store the identity, generation and mark, even if Redis rejects writes from clients. Raise CommandFailed."""
         self._known = state
         try:
             await self.send(*state.library())
-        except NoAnswer:
+        except CommandFailed:
             limits = (await self.send("CONFIG", "GET", *WRITE_LIMITS)).split()
             await self.send("CONFIG", "SET", *(word for name in WRITE_LIMITS for word in (name, "0")))
             try:
@@ -326,7 +326,7 @@ class Server:
         for _ in range(KILL_ATTEMPTS):  # a script stops shortly after the reply
             if await self.state() is not None or not self.refusal.startswith("BUSY"):
                 return
-            with contextlib.suppress(NoAnswer):
+            with contextlib.suppress(CommandFailed):
                 await self.send("FUNCTION" if "FUNCTION KILL" in self.refusal else "SCRIPT", "KILL")
         await self.start()  # with replica-serve-stale-data off, Redis also refuses to kill the script
 
@@ -350,7 +350,7 @@ class Server:
         while not self._ended.is_set():
             try:
                 await self.send("SHUTDOWN")
-            except NoAnswer as problem:  # it replies only if it does not stop
+            except CommandFailed as problem:  # it replies only if it does not stop
                 if str(problem) != refusal:
                     self._context.log(f"Redis does not stop yet: {problem}", level="warning")
                 refusal = str(problem)

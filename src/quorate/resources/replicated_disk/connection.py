@@ -47,21 +47,21 @@ def change_secret(ends: Ends, secret: str) -> None:
 
 def _order(command: int, context: bytes, settings: bytes) -> None:
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, _GENERIC) as kernel:
-        found = _ask(kernel, _CONTROL, _GET_FAMILY, text(_FAMILY_NAME, "drbd"))
+        found = _request(kernel, _CONTROL, _GET_FAMILY, text(_FAMILY_NAME, "drbd"))
         (family,) = struct.unpack("=H", netlink.attributes(found)[_FAMILY_ID])
         parts = nested(_CONTEXT, context) + nested(_SETTINGS, settings)
-        (code,) = struct.unpack_from("=i", _ask(kernel, family, command, struct.pack("=iI", -1, 0) + parts), 4)
+        (code,) = struct.unpack_from("=i", _request(kernel, family, command, struct.pack("=iI", -1, 0) + parts), 4)
     if code not in _SUCCESSES:
         raise OSError(errno.EINVAL, f"DRBD responds with code {code}; see dmesg")
 
 
-def _ask(kernel: socket.socket, family: int, command: int, body: bytes) -> bytes:
+def _request(kernel: socket.socket, family: int, command: int, body: bytes) -> bytes:
     """Send one request. Return the response without its two headers."""
     kernel.send(netlink.build(family, netlink.REQUEST, 1, struct.pack("=BBH", command, 1, 0) + body))
-    (answer,) = netlink.parse(kernel.recv(1 << 16, socket.MSG_DONTWAIT))  # the kernel responds during `send`
-    if answer.kind == netlink.ERROR:
-        raise OSError(answer.error_number, os.strerror(answer.error_number))
-    return answer.body[4:]
+    (response,) = netlink.parse(kernel.recv(1 << 16, socket.MSG_DONTWAIT))  # the kernel responds during `send`
+    if response.kind == netlink.ERROR:
+        raise OSError(response.error_number, os.strerror(response.error_number))
+    return response.body[4:]
 
 
 def _addresses(ends: Ends) -> bytes:

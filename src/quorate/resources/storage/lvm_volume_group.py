@@ -130,7 +130,7 @@ class _Report(msgspec.Struct, frozen=True):
         return [volume.lv_name for volume in self.lv if volume.lv_layout in QUIET_LAYOUTS]
 
 
-class _Answer(msgspec.Struct, frozen=True):
+class _FullReport(msgspec.Struct, frozen=True):
     report: tuple[_Report, ...]
 
 
@@ -250,7 +250,7 @@ class LvmVolumeGroup(ResourceType):
             raise MissingForNow(
                 f"this node cannot read the volume group {group}. To see the reason, run: vgs --foreign {group}"
             )
-        return msgspec.json.decode(end.output, type=_Answer).report[0]
+        return msgspec.json.decode(end.output, type=_FullReport).report[0]
 
     async def _change(self, command: Literal["vgchange", "lvchange"], *words: str, previous_id: str = "") -> None:
         """Run an LVM command under this node's system ID. Raise ResourceFailed."""

@@ -100,7 +100,7 @@ class NfsShare(FileShare):
         "s/^.* :(WARN|MAJ|CRIT|FATAL) ://p; s/^.*:(NFS Server Now)/\\1/p"
     )
     is_dual_stack = True
-    question = struct.pack(">I", _LAST_FRAGMENT | len(_NULL_CALL)) + _NULL_CALL
+    health_request = struct.pack(">I", _LAST_FRAGMENT | len(_NULL_CALL)) + _NULL_CALL
 
     @override
     def _configuration(self, state: str) -> str:

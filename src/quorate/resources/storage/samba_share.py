@@ -102,7 +102,7 @@ class SambaShare(FileShare):
     packages: ClassVar[tuple[str, ...]] = ("samba",)
     messages = "/^Copyright|^smbd version/d; p"
     preparation: ClassVar[ShellScript | None] = ADD_USERS
-    question = struct.pack(">I", len(_NEGOTIATION)) + _NEGOTIATION
+    health_request = struct.pack(">I", len(_NEGOTIATION)) + _NEGOTIATION
 
     @override
     async def _environment(self) -> dict[str, str]:

@@ -45,7 +45,7 @@ CONFIGURATION: Final = "server.conf"
 DISK_TIMEOUT_S: Final = 30.0
 START_TIMEOUT_MS: Final = 60_000
 STOP_GRACE_MS: Final = 5_000
-ANSWER_LIMIT_S: Final = 5.0
+RESPONSE_TIMEOUT_S: Final = 5.0
 PROGRAM_MISSING: Final = 127
 """The shell's exit code for "command not found"."""
 
@@ -80,7 +80,7 @@ class FileShare(SandboxedService):
     """The Debian packages that contain the server."""
     messages: ClassVar[str]
     """The sed script that selects the server's messages for the cluster log."""
-    question: ClassVar[bytes]
+    health_request: ClassVar[bytes]
     """The health check request, which any client may send."""
     is_dual_stack: ClassVar[bool] = False
     """True if the server has one socket for IPv4 and IPv6."""
@@ -156,7 +156,7 @@ class FileShare(SandboxedService):
             raise ResourceFailed("the server has exited; its messages are in the cluster log")
         if fault := await self._ports.fault(self._sandbox):
             raise ResourceFailed(f"the server {fault}")
-        problem = await self._ask()
+        problem = await self._send_health_request()
         if problem and self._can_be_reached():  # the address can be removed at any time
             raise ResourceFailed(f"the server does not respond: {problem}")
         return True
@@ -192,27 +192,27 @@ class FileShare(SandboxedService):
     def _can_be_reached(self) -> bool:
         """Return True if this node has the server's address."""
         host, port = self._endpoint
-        with socket.socket(_family(host), socket.SOCK_DGRAM) as asked:
+        with socket.socket(_family(host), socket.SOCK_DGRAM) as sock:
             try:
-                asked.connect((host, port))  # sends nothing
+                sock.connect((host, port))  # sends nothing
             except OSError:
                 return False
-            return str(asked.getsockname()[0]) == host
+            return str(sock.getsockname()[0]) == host
 
-    async def _ask(self) -> str:
+    async def _send_health_request(self) -> str:
         """Send the health check request. Return why there was no response, or ""."""
         if not self._can_be_reached():
             return ""
         try:
-            async with asyncio.timeout(ANSWER_LIMIT_S):
+            async with asyncio.timeout(RESPONSE_TIMEOUT_S):
                 reader, writer = await asyncio.open_connection(*self._endpoint)
                 try:
-                    writer.write(self.question)
+                    writer.write(self.health_request)
                     return "" if await reader.read(1) else "it closed the connection"
                 finally:
                     writer.close()
         except TimeoutError:
-            return f"no response within {ANSWER_LIMIT_S:.0f} s"
+            return f"no response within {RESPONSE_TIMEOUT_S:.0f} s"
         except OSError as problem:
             return str(problem)
 

@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable
 
 from quorate.model.base import LocalValue
 from quorate.model.shown_text import capitalized, listed
-from quorate.schema.can_run import CanRunAnswer, CheckView
+from quorate.schema.can_run import CanRunResponse, CheckView
 
 
 class Finding(LocalValue):
@@ -46,10 +46,10 @@ class Findings(LocalValue):
         return " ".join(f"{capitalized(what)}." for what in wrong)
 
 
-def findings_of(answers: Iterable[CanRunAnswer]) -> Findings:
+def findings_of(responses: Iterable[CanRunResponse]) -> Findings:
     """Combine the preflight responses for all resources of a service."""
-    heard = tuple(answers)
-    silent = dict.fromkeys(node for answer in heard for node in answer.silent)
+    heard = tuple(responses)
+    silent = dict.fromkeys(node for response in heard for node in response.silent)
     checks = tuple(check for answer in heard for check in answer.checks if check.passed_on or check.failed_on)
     return Findings(checks, tuple(silent))
 

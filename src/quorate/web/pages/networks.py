@@ -66,15 +66,15 @@ class NetworksPage(LocalValue):
     path: OnePath | None
 
 
-def networks_page(summary: ClusterSummary, found: PathMatrix, asked: Mapping[str, str]) -> NetworksPage:
+def networks_page(summary: ClusterSummary, found: PathMatrix, params: Mapping[str, str]) -> NetworksPage:
     """Return the content of the networks page.
 
-    `asked` can select one path with `from`, `to` and `over`. The default is the path with the highest packet loss.
+    `params` can select one path with `from`, `to` and `over`. The default is the path with the highest packet loss.
     """
     down = {node.name for node in summary.status.nodes if node.state == "down"}
     made = _matrices(found, down)
     worst = max(found.paths, key=lambda path: (not path.heard, path.loss), default=None)
-    wanted = (asked.get("from"), asked.get("to"), asked.get("over"))
+    wanted = (params.get("from"), params.get("to"), params.get("over"))
     chosen = next((one for one in found.paths if (one.sender, one.hearer, one.network) == wanted), worst)
     clean = [one.network for one in made if not one.bad]
     order = {

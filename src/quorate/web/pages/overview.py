@@ -11,8 +11,8 @@ from quorate.model.problems import Problem, Severity
 from quorate.model.shown_text import capitalized, counted, listed
 from quorate.output.changes import ChangeLine, latest_lines, taken_offline
 from quorate.output.cluster_summary import (
-    Answer,
     ClusterSummary,
+    Indicator,
     fatal_losses,
     is_served,
     is_under_way,
@@ -45,11 +45,11 @@ MAX_PANELS: Final = 2
 """Maximum number of unserved groups that get a problem panel."""
 
 
-class Question(LocalValue):
+class SummaryCard(LocalValue):
     """A summary card at the top of the page: a question, a short answer and one or two sentences."""
 
     question: str
-    answer: Answer
+    answer: Indicator
     more: str
     link: str = ""
     link_words: str = ""
@@ -92,7 +92,7 @@ class LossRow(LocalValue):
 class Overview(LocalValue):
     """The content of the overview page."""
 
-    questions: tuple[Question, ...]
+    questions: tuple[SummaryCard, ...]
     is_large: bool
     """True if the map shows only the groups that are not served or are at risk."""
     columns: tuple[NodeColumn, ...]
@@ -127,7 +127,7 @@ def overview(
     risky = stranded(summary.forecast).keys()
     explained = in_trouble(summary)
     return Overview(
-        (_served_question(summary, offline), _risk_question(summary), _change_question(summary, last)),
+        (_served_card(summary, offline), _risk_card(summary), _change_card(summary, last)),
         is_large,
         tuple(_column(summary, node, placed.get(node.name, []), risky, last, is_large) for node in status.nodes),
         tuple(_loss_rows(summary)),
@@ -144,7 +144,7 @@ def _is_shown_elsewhere(problem: Problem, explained: Iterable[GroupView]) -> boo
     )
 
 
-def _served_question(summary: ClusterSummary, offline: Mapping[str, PastChanges]) -> Question:
+def _served_card(summary: ClusterSummary, offline: Mapping[str, PastChanges]) -> SummaryCard:
     status, question = summary.status, "Is everything served?"
     online = sum(group.state == "online" for group in status.groups)
     taken = {name: taken_offline(summary.clock, changes, name) for name, changes in offline.items()}
@@ -158,54 +158,62 @@ def _served_question(summary: ClusterSummary, offline: Mapping[str, PastChanges]
     if summary.is_old:
         then = "It was" if not unserved(status) else "Not all of it"
         text = text.replace(" is ", " was ").replace(" are ", " were ")
-        return Question(question, Answer("old", f"{then}, {summary.age_s:.0f} s ago."), text)
+        return SummaryCard(question, Indicator("old", f"{then}, {summary.age_s:.0f} s ago."), text)
     if not status.groups:
-        return Question(question, Answer("off", "There is nothing to serve yet."), "This cluster has no groups.")
+        return SummaryCard(question, Indicator("off", "There is nothing to serve yet."), "This cluster has no groups.")
     if not unserved(status):
-        return Question(question, Answer("on", "Yes, all of it."), text, then="It was.")
+        return SummaryCard(question, Indicator("on", "Yes, all of it."), text, then="It was.")
     found = served(status)
-    words = Answer(found.sign, f"{found.words}.", found.link, found.name)
-    return Question(question, words, text, found.link, f"See {found.name}" if found.name else "See what is not")
+    words = Indicator(found.sign, f"{found.words}.", found.link, found.name)
+    return SummaryCard(question, words, text, found.link, f"See {found.name}" if found.name else "See what is not")
 
 
-def _risk_question(summary: ClusterSummary) -> Question:
+def _risk_card(summary: ClusterSummary) -> SummaryCard:
     question, fatal, groups = "What is at risk?", fatal_losses(summary.forecast), stranded(summary.forecast)
     if not summary.forecast.losses:
-        return Question(question, Answer("off", "Not known yet."), "The node has not calculated the forecast yet.")
+        return SummaryCard(
+            question, Indicator("off", "Not known yet."), "The node has not calculated the forecast yet."
+        )
     if fatal:
-        answer = Answer("risk", f"The loss of {listed(fatal, 'or')} would stop the whole cluster.", "/quorum")
+        answer = Indicator("risk", f"The loss of {listed(fatal, 'or')} would stop the whole cluster.", "/quorum")
         more = "Too few voters would be left for a majority."
-        return Question(question, answer, more, "/quorum", "See who votes")
+        return SummaryCard(question, answer, more, "/quorum", "See who votes")
     if not groups:
         if summary.is_old:
-            return Question(question, Answer("old", f"Nothing was, {summary.age_s:.0f} s ago."), "")
+            return SummaryCard(question, Indicator("old", f"Nothing was, {summary.age_s:.0f} s ago."), "")
         if unserved(summary.status):
             is_online = any(group.state == "online" for group in summary.status.groups)
             more = "The groups that are online survive the loss of any one node." if is_online else ""
-            return Question(question, Answer("off", "Nothing else." if is_online else "No group is online."), more)
+            return SummaryCard(
+                question, Indicator("off", "Nothing else." if is_online else "No group is online."), more
+            )
         more = "After the loss of any one node, all groups run on other nodes."
-        return Question(question, Answer("on", "Nothing."), more, then="Nothing was.")
+        return SummaryCard(question, Indicator("on", "Nothing."), more, then="Nothing was.")
     name, nodes = next(iter(groups.items()))
     if len(groups) > 1:
-        answer = Answer("risk", f"{len(groups)} groups have no failover target.", "/groups?show=at-risk")
-        return Question(question, answer, f"They are {listed(list(groups)[:5])}.", "/groups?show=at-risk", "See them")
+        answer = Indicator("risk", f"{len(groups)} groups have no failover target.", "/groups?show=at-risk")
+        return SummaryCard(
+            question, answer, f"They are {listed(list(groups)[:5])}.", "/groups?show=at-risk", "See them"
+        )
     more = f"If {listed(nodes, 'or')} is lost, no other node can take it. The other online groups survive any one loss."
-    answer = Answer("risk", "has no failover target.", f"/groups/{name}", name)
-    return Question(question, answer, more, f"/groups/{name}", "See what would help")
+    answer = Indicator("risk", "has no failover target.", f"/groups/{name}", name)
+    return SummaryCard(question, answer, more, f"/groups/{name}", "See what would help")
 
 
-def _change_question(summary: ClusterSummary, last: IncidentView | None) -> Question:
+def _change_card(summary: ClusterSummary, last: IncidentView | None) -> SummaryCard:
     question, found = "What changed last?", newest(summary.incidents, summary.clock)
     if found is None or last is None:
         is_well = not unserved(summary.status) and all(node.state != "down" for node in summary.status.nodes)
-        answer = Answer("on", "No failures are recorded.") if is_well else Answer("off", "No failover is recorded.")
-        return Question(question, answer, "The last changes are listed below.")
+        answer = (
+            Indicator("on", "No failures are recorded.") if is_well else Indicator("off", "No failover is recorded.")
+        )
+        return SummaryCard(question, answer, "The last changes are listed below.")
     more = f"{capitalized(outcome(last))}."
     if down := [node.name for node in summary.status.nodes if node.name in last.nodes and node.state == "down"]:
         more += f" {listed(down)} {'is' if len(down) == 1 else 'are'} still down."
-    return Question(
+    return SummaryCard(
         question,
-        Answer("down", f"{found.words}.", found.link),
+        Indicator("down", f"{found.words}.", found.link),
         more,
         found.link,
         "Read the report",

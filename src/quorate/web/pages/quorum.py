@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model.base import LocalValue
 from quorate.model.shown_text import listed
-from quorate.schema.quorum import LossAnswer, QuorumView, VoterView
+from quorate.schema.quorum import LossResponse, QuorumView, VoterView
 from quorate.web.pages.quorum_choices import quorum_choices
 
 
@@ -37,8 +37,8 @@ class QuorumPage(LocalValue):
     """True if a down node can lose its vote."""
 
 
-def quorum_page(found: QuorumView, asked: LossAnswer | None) -> QuorumPage:
-    """Return the content of the quorum page. `asked` tells whether a majority remains without some voters."""
+def quorum_page(found: QuorumView, what_if: LossResponse | None) -> QuorumPage:
+    """Return the content of the quorum page. `what_if` tells whether a majority remains without some voters."""
     voting = sorted((one for one in found.voters if one.votes), key=lambda one: (not one.up, one.name))
     losses = found.further_losses
     if losses < 0:
@@ -48,12 +48,12 @@ def quorum_page(found: QuorumView, asked: LossAnswer | None) -> QuorumPage:
     else:
         headline = f"Any {losses} voters may fail." if losses > 1 else "Any one voter may fail."
     answer, left = "", 0
-    if asked is not None:
-        names = listed(list(asked.without))
-        left = sum(one.weight for one in voting if one.up and one.name not in asked.without)
+    if what_if is not None:
+        names = listed(list(what_if.without))
+        left = sum(one.weight for one in voting if one.up and one.name not in what_if.without)
         answer = (
             f"Yes. Without {names} the majority remains."
-            if asked.answer == 0
+            if what_if.answer == 0
             else f"No. Without {names} the majority is lost."
         )
     nodes = sum(one.kind == "node" for one in found.voters)
@@ -64,7 +64,7 @@ def quorum_page(found: QuorumView, asked: LossAnswer | None) -> QuorumPage:
         needed=found.needed,
         up=sum(one.up for one in voting),
         sentences=found.sentences,
-        without=asked.without if asked is not None else (),
+        without=what_if.without if what_if is not None else (),
         answer=answer,
         left=left,
         choices=tuple(

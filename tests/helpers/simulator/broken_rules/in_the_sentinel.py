@@ -20,8 +20,8 @@ class LeaseFromReceipt(Lease):
         return super().renew(replace(renewal, since=now), now)
 
     @override
-    def acknowledged(self, answer: Acknowledgement, now: float) -> tuple[Effect, ...]:
-        return super().acknowledged(replace(answer, sent_at=now), now)
+    def acknowledged(self, ack: Acknowledgement, now: float) -> tuple[Effect, ...]:
+        return super().acknowledged(replace(ack, sent_at=now), now)
 
 
 class AcknowledgesWithoutAuthority(Lease):
@@ -87,7 +87,11 @@ class ComparesClocks(PeerSessions):
     ) -> Receipt:
         first = self._differences.setdefault(envelope.session, now - sent_at)
         receipt = super().heartbeat(envelope, node, sender_identity, sent_at, network, now, suspicion_s)
-        return receipt if abs(now - sent_at - first) <= suspicion_s else Receipt(proves_peer_alive=False, answer=False)
+        return (
+            receipt
+            if abs(now - sent_at - first) <= suspicion_s
+            else Receipt(proves_peer_alive=False, needs_reply=False)
+        )
 
 
 class FirstContactReplaces(PeerSessions):
@@ -109,7 +113,7 @@ class FirstContactReplaces(PeerSessions):
         suspicion_s: float,
     ) -> Receipt:
         if envelope.session in self._replaced:
-            return Receipt(proves_peer_alive=False, answer=False)
+            return Receipt(proves_peer_alive=False, needs_reply=False)
         current = self.current(node)
         first = envelope.to_session == 0 and envelope.session != current
         if first:

@@ -16,7 +16,7 @@ from quorate.core.authority.lease_change import LeaseChange
 from quorate.core.authority.membership import Membership, Step
 from quorate.core.authority.messages import Peer, Renewal, Report
 from quorate.core.authority.patience import Patience
-from quorate.core.authority.step_context import Answered, CommitRequest, Outcome, Request, StepContext
+from quorate.core.authority.step_context import CommitRequest, Outcome, Request, Responded, StepContext
 from quorate.core.authority.timings import LeaseTimes
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
@@ -43,8 +43,8 @@ class RenewsWhileSuspected(Membership):
         return super().step(now, view, report, busy)
 
     @override
-    def answered(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
-        if isinstance(outcome, Answered) and isinstance(outcome.result, Snapshot):
+    def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
+        if isinstance(outcome, Responded) and isinstance(outcome.result, Snapshot):
             items = tuple(
                 replace(item, value=encode(_unsuspected(decode(item.value, MemberRecord))))
                 if item.key == keys.member(self.node)
@@ -52,7 +52,7 @@ class RenewsWhileSuspected(Membership):
                 for item in outcome.result.items
             )
             outcome = replace(outcome, result=replace(outcome.result, items=items))
-        return super().answered(request, outcome, now, view)
+        return super().handle_outcome(request, outcome, now, view)
 
 
 def _unsuspected(record: MemberRecord) -> MemberRecord:
@@ -64,9 +64,9 @@ class AdoptsOldAnswers(Membership):
     """Broken rule: an old answer of the database overwrites newer member records."""
 
     @override
-    def answered(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
-        renewal = super().answered(request, outcome, now, view)
-        if isinstance(outcome, Answered):
+    def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
+        renewal = super().handle_outcome(request, outcome, now, view)
+        if isinstance(outcome, Responded):
             result = outcome.result
             for item in result.items if isinstance(result, Snapshot) else result.current:
                 if item.key.startswith(keys.MEMBER):
@@ -90,18 +90,18 @@ class WaitsHalf(Membership):
     """Broken rule: a node is declared down after half of the wait, because the wait seems to have begun earlier."""
 
     @override
-    def answered(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
-        return super().answered(request, outcome, now - self.timings.declaration_wait_s / 2, view)
+    def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
+        return super().handle_outcome(request, outcome, now - self.timings.declaration_wait_s / 2, view)
 
 
 class ForgetsUnknownOutcomes(Membership):
     """Broken rule: a transaction of unknown outcome that declares a node down or admits it counts as refused."""
 
     @override
-    def answered(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
-        if not isinstance(outcome, Answered) and isinstance(request.purpose, purposes.DeclareDown | purposes.Admit):
-            outcome = Answered(now, Committed(view.position, succeeded=False))
-        return super().answered(request, outcome, now, view)
+    def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
+        if not isinstance(outcome, Responded) and isinstance(request.purpose, purposes.DeclareDown | purposes.Admit):
+            outcome = Responded(now, Committed(view.position, succeeded=False))
+        return super().handle_outcome(request, outcome, now, view)
 
 
 class IgnoresExpulsionLimit(Membership):
@@ -176,11 +176,11 @@ class WritesUnguarded(DaemonDecisions):
     """Broken rule: the writes of a coordinator have no guards, not even its epoch."""
 
     @override
-    def _ask(self, request: Request) -> None:
+    def _send(self, request: Request) -> None:
         unguarded = (purposes.Assign, purposes.Suspect, purposes.DeclareDown, purposes.Admit)
         if isinstance(request, CommitRequest) and isinstance(request.purpose, unguarded):
             request = replace(request, guards=())
-        super()._ask(request)
+        super()._send(request)
 
 
 class IgnoresRequiredProof(DaemonDecisions):

@@ -10,7 +10,13 @@ import itertools
 import random
 from collections.abc import Callable
 
-from quorate.core.replication.choice import answers, missing_answers, newest, with_new_primary, without_given_up
+from quorate.core.replication.choice import (
+    missing_reports,
+    newest,
+    reported_positions,
+    with_new_primary,
+    without_given_up,
+)
 from quorate.model.resources.replication import DurabilityRecord, Setting
 from simulator.replicated_disk.broken import Broken
 from simulator.replicated_disk.kernel import Disk, FakeDevice, Write
@@ -126,10 +132,10 @@ class World:
             if database.stopped == now.number or now.incarnation != str(owner.incarnation):
                 database.assignment = with_phase(now, phase="choose")
         else:
-            positions = answers(database.statuses, record, now.number)
+            positions = reported_positions(database.statuses, record, now.number)
             # Decision 0267 leaves it open that a primary has not noted its failure, and that its standby is late.
             is_patient = self._is_failure_unnoted or self._chance.random() < 0.9
-            if not missing_answers(record, positions) and (3 - now.owner in positions or not is_patient):
+            if not missing_reports(record, positions) and (3 - now.owner in positions or not is_patient):
                 if len(positions) < 2 and self._chance.random() < 0.8:
                     return
                 positions = without_given_up(record, positions)

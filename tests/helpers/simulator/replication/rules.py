@@ -6,9 +6,9 @@ from collections.abc import Mapping, Sequence
 from enum import Enum
 
 from quorate.core.replication.choice import (
-    answers,
-    missing_answers,
+    missing_reports,
     newest,
+    reported_positions,
     with_new_primary,
     without_given_up,
     without_never_primary,
@@ -92,11 +92,11 @@ class ChoiceRules:
         if self.broken is Broken.INCOMPLETE_COUNTS:
             statuses = {node: replace(status, complete=True, data=record.data) for node, status in statuses.items()}
             record = replace(record, incomplete=())
-        return answers(statuses, record, number)
+        return reported_positions(statuses, record, number)
 
     def chosen(self, record: ReplicationRecord, positions: Mapping[int, Position], preferred: Sequence[int]) -> int:
         """Return the node that becomes primary if only these replicas answer; 0 if they are not enough."""
-        missing = missing_answers(record, positions)
+        missing = missing_reports(record, positions)
         if self.broken is Broken.FEWER_ANSWERS:
             missing = tuple(one for one in missing if one.needed > 1)
         if self.broken is Broken.ANY_FORMER_OWNER and any(one.primary in positions for one in record.durability):

@@ -12,7 +12,7 @@ from quorate.core.authority import purposes
 from quorate.core.authority.lease import Lease, LeaseMoved
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Acknowledgement, Order, Peer, Renewal, Unsettled
-from quorate.core.authority.step_context import Answered, CommitRequest
+from quorate.core.authority.step_context import CommitRequest, Responded
 from quorate.core.authority.timings import FAST
 from quorate.core.group_run import BringOnline, Respecify
 from quorate.core.replication.replica import Open
@@ -130,7 +130,7 @@ def test_state_of_a_new_owner_contains_measured_times_and_needs_no_further_write
     written = decode(write.value, GroupStatus, write.key)
     assert (written.resources["r"].start_ms, written.resources["r"].stop_ms) == (50, 300)
     loop.watched(Position(1, 32), [Change(write.key, write.value, 32)])
-    loop.outcome(sent.id, Answered(1.05, Committed(Position(1, 32), succeeded=True)), 1.1)
+    loop.outcome(sent.id, Responded(1.05, Committed(Position(1, 32), succeeded=True)), 1.1)
     loop.step(2.0)
     assert not statuses_in(loop.take())
 

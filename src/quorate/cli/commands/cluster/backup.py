@@ -79,7 +79,7 @@ def _write(session: Session, target: str, request: BackupRequest, reason: str) -
     if problems:
         raise Refused(problems)
     query = {"reason": reason} if reason else {}
-    answer = session.cluster.ask(BackupArchive, "POST", "cluster", "backup", body=request, query=query)
+    answer = session.cluster.request(BackupArchive, "POST", "cluster", "backup", body=request, query=query)
     path = write_backup(target_path, answer.manifest, answer.archive)
     if session.as_json:
         return session.print_json({"path": str(path), "manifest": answer.manifest})

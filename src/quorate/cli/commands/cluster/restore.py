@@ -17,7 +17,7 @@ from quorate.model.shown_text import counted
 
 if TYPE_CHECKING:
     from quorate.model.backup.archive import Backup
-    from quorate.model.backup.restore import RestoreAnswer
+    from quorate.model.backup.restore import RestoreResult
 
 ANSWER_TIMEOUT_S = 600.0
 """The longest wait for the answer, in seconds. The restore takes groups offline one after the other."""
@@ -75,7 +75,7 @@ def restore(
       quorate cluster restore /var/backups/alpha.tar --dry-run
       quorate cluster restore /var/backups/alpha.tar --yes
     """
-    from quorate.model.backup.restore import RestoreAnswer, RestoreRequest
+    from quorate.model.backup.restore import RestoreRequest, RestoreResult
 
     backup = read_valid_backup(file)[0]
     form = backup.manifest.pass_phrase
@@ -89,8 +89,8 @@ def restore(
         map_nodes=parse_pairs("--map-node", mapped),
     )
     query = {"reason": reason} if reason else {}
-    answer = session.cluster.ask(
-        RestoreAnswer, "POST", "cluster", "restore", body=request, query=query, answer_limit_s=ANSWER_TIMEOUT_S
+    answer = session.cluster.request(
+        RestoreResult, "POST", "cluster", "restore", body=request, query=query, timeout_s=ANSWER_TIMEOUT_S
     )
     _print(session, answer)
 
@@ -110,7 +110,7 @@ def _without_unused_entries(backup: Backup) -> bytes:
     return write_archive(manifest, lines)
 
 
-def _print(session: Session, answer: RestoreAnswer) -> None:
+def _print(session: Session, answer: RestoreResult) -> None:
     from quorate.model.problems import has_errors
 
     if session.as_json:

@@ -17,7 +17,7 @@ from quorate.cli.terminal import print_page, say
 from quorate.runtime.own_programs import start_command
 
 if TYPE_CHECKING:
-    from quorate.model.quorum.witness_host import WitnessAnswer, WitnessRequest
+    from quorate.model.quorum.witness_host import WitnessRequest, WitnessResponse
     from quorate.wire.join_token import JoinToken
 
 
@@ -88,7 +88,7 @@ def join(
     say(f"  quorate quorum set node_and_disk_majority --witness {record.address}:{record.peer_port}")
 
 
-def _enrol(token: JoinToken, request: WitnessRequest) -> WitnessAnswer:
+def _enrol(token: JoinToken, request: WitnessRequest) -> WitnessResponse:
     from quorate.client.joining import enrol_witness
 
     return enrol_witness(token, request)

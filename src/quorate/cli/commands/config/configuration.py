@@ -159,8 +159,8 @@ def diff(session: Session, file: str) -> None:
     from quorate.schema.configuration import ConfigurationDifference, ConfigurationRequest
 
     request = ConfigurationRequest(text=read_text(file))
-    found = session.cluster.ask(
-        ConfigurationDifference, "POST", "configuration", "compare", body=request, answer_limit_s=ANSWER_TIMEOUT_S
+    found = session.cluster.request(
+        ConfigurationDifference, "POST", "configuration", "compare", body=request, timeout_s=ANSWER_TIMEOUT_S
     )
     if session.as_json:
         session.print_json(found)

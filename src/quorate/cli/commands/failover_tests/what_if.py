@@ -36,7 +36,7 @@ def what_if(session: Session, /, names: tuple[str, ...], **losses: bool) -> None
     refuse_options("without --node-loss, --site-loss or --domain-loss", "names")
     if loss:
         return show_loss(session, loss)
-    session.show(session.cluster.fetch(Forecast, "forecast", answer_limit_s=FORECAST_TIMEOUT_S))
+    session.show(session.cluster.fetch(Forecast, "forecast", timeout_s=FORECAST_TIMEOUT_S))
 
 
 def show_loss(session: Session, *path: str) -> None:
@@ -44,4 +44,4 @@ def show_loss(session: Session, *path: str) -> None:
     from quorate.client.connection import FORECAST_TIMEOUT_S
     from quorate.schema.previews import Preview
 
-    session.show(session.cluster.fetch(Preview, "what-if", *path, answer_limit_s=FORECAST_TIMEOUT_S))
+    session.show(session.cluster.fetch(Preview, "what-if", *path, timeout_s=FORECAST_TIMEOUT_S))

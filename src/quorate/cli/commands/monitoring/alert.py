@@ -248,6 +248,6 @@ def check(session: Session, name: str) -> None:
     """
     from quorate.schema.alerts import AlertTest
 
-    found = session.cluster.ask(AlertTest, "POST", "alert-receivers", name, "test")
+    found = session.cluster.request(AlertTest, "POST", "alert-receivers", name, "test")
     session.show(found)
     sys.exit(Exit.OK if found.succeeded else Exit.FAILED)

@@ -18,7 +18,7 @@ from quorate.model.messages.message import with_kind
 from quorate.runtime.own_programs import python_module, start_command
 
 if TYPE_CHECKING:
-    from quorate.model.enrolment import EnrolmentAnswer, EnrolmentRequest
+    from quorate.model.enrolment import EnrolmentRequest, EnrolmentResponse
     from quorate.wire.join_token import JoinToken
 
 
@@ -80,7 +80,7 @@ def join(
         check_addresses=not no_check,
     )
 
-    def enrol(token: JoinToken, request: EnrolmentRequest) -> EnrolmentAnswer:
+    def enrol(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
         return enrol_with_retry(token, request, lambda text: say(text, err=True), time.sleep)
 
     answer = join_cluster(FilePaths.from_environment(), parameters, enrol)

@@ -97,12 +97,12 @@ def validate(
     from quorate.core.validation.report import make_report
     from quorate.model.problems import Refused, error
     from quorate.node.config.paths import FilePaths
-    from quorate.node.validation.answering import answer_on_pipes
+    from quorate.node.validation.answering import respond_on_pipes
     from quorate.output.validation import validation_page
     from quorate.schema.validation import ValidationReport
 
     if answer:
-        asyncio.run(answer_on_pipes(FilePaths.from_environment(), storage, sys.stdin.buffer, sys.stdout.buffer))
+        asyncio.run(respond_on_pipes(FilePaths.from_environment(), storage, sys.stdin.buffer, sys.stdout.buffer))
         return None
     if meet:
         asyncio.run(_take_part(meet, storage))
@@ -171,7 +171,7 @@ def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[Runnin
     from quorate.node.config.paths import FilePaths
     from quorate.node.validation.joining import RunningCluster
     from quorate.schema.objects import ClusterStatus
-    from quorate.schema.probes import JoiningAnswer, JoiningCheck
+    from quorate.schema.probes import JoiningCheck, JoiningResponse
     from quorate.schema.quorum import QuorumView
     from quorate.schema.validation import ValidationReport
     from quorate.wire.probe_permit import KEY_BYTES, RANDOM_BYTES, make_permit
@@ -182,14 +182,14 @@ def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[Runnin
     except OSError as problem:
         raise Refused([error("validation_not_on_a_node", problem=problem.strerror)]) from problem
 
-    def ask(check: JoiningCheck) -> JoiningAnswer:
-        return session.cluster.ask(JoiningAnswer, "POST", "validation", "joining", body=check)
+    def ask(check: JoiningCheck) -> JoiningResponse:
+        return session.cluster.request(JoiningResponse, "POST", "validation", "joining", body=check)
 
     cluster = RunningCluster(
         status=session.fetch(ClusterStatus, "cluster"),
         report=session.fetch(ValidationReport, "validation"),
         permit=make_permit(os.urandom(RANDOM_BYTES), key).hex(),
-        ask=ask,
+        send=ask,
     )
     quorum = session.fetch(QuorumView, "quorum")
     shared = (quorum.path,) if quorum.kind in {"directory", "block_device"} else ()
@@ -233,7 +233,7 @@ async def _ready(conversation: Conversation) -> Conversation:
 async def _take_part(word: str, storage: tuple[str, ...]) -> None:
     from quorate.model.problems import Refused, error
     from quorate.node.config.paths import FilePaths
-    from quorate.node.validation.answering import answer
+    from quorate.node.validation.answering import respond
     from quorate.node.validation.meeting import connect
     from quorate.wire.join_token import BadToken, decode_token
 
@@ -243,6 +243,6 @@ async def _take_part(word: str, storage: tuple[str, ...]) -> None:
         raise Refused([error("validation_word_wrong", where="meet", problem=problem)]) from problem
     reader, writer = await connect(token)
     try:
-        await answer(FilePaths.from_environment(), storage, reader, writer.write)
+        await respond(FilePaths.from_environment(), storage, reader, writer.write)
     finally:
         writer.close()

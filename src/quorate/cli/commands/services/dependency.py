@@ -85,9 +85,9 @@ def dependencies(
 
 
 def _check(session: Session, name: str, provider: str) -> NoReturn:
-    from quorate.schema.dependencies import DependencyAnswer
+    from quorate.schema.dependencies import DependencyResponse
 
-    found = session.fetch(DependencyAnswer, "resources", name, "can-depend", query={"on": provider})
+    found = session.fetch(DependencyResponse, "resources", name, "can-depend", query={"on": provider})
     if session.as_json:
         session.print_json(found)
     else:

@@ -97,7 +97,7 @@ def create(
       quorate resource create site --group web --type generic_application \
         --set command_line=/usr/local/bin/site --set user=www-data
     """
-    from quorate.schema.can_run import question_about
+    from quorate.schema.can_run import preflight_request
     from quorate.schema.resources import NewResource
 
     private, shared = resource_properties(properties, secrets, common, finder_of_type(session, type_name))
@@ -112,7 +112,7 @@ def create(
         possible_owners=tuple(entry for owner in owners for entry in split_names(owner)),
         starts_after=tuple(entry for names in after for entry in split_names(names)),
     )
-    found = node_warnings(session, question_about(request))
+    found = node_warnings(session, preflight_request(request))
     changed = session.change("POST", "resources", body=request, ignore_agent=ignore_agent)
     session.finish(with_findings(with_chosen_lease(session, changed), found), "created")
 

@@ -109,7 +109,7 @@ def add(
     from quorate.model.base import replace
     from quorate.model.problems import Refused
     from quorate.output.service_templates import NODE, REPLICATED, address_group, changes_of
-    from quorate.schema.can_run import question_about
+    from quorate.schema.can_run import preflight_request
     from quorate.schema.changes import SeveralChanges
 
     template, answers = _answers({f"--{key.replace('_', '-')}": value for key, value in options.items() if value})
@@ -121,7 +121,9 @@ def add(
     resources = tuple(replace(one, possible_owners=owners) for one in template.resources(answers))
     resources = _with_properties(session, resources, tuple(word for word in properties if word not in of_disk), secrets)
     resources = tuple(_replicated(session, one, of_disk) if one.name == REPLICATED else one for one in resources)
-    found = tuple(one for new in resources for one in node_warnings(session, question_about(new), needs_address=True))
+    found = tuple(
+        one for new in resources for one in node_warnings(session, preflight_request(new), needs_address=True)
+    )
     request = SeveralChanges(changes=changes_of(answers, resources), title=name)
     try:
         if not (no_start or session.preview):

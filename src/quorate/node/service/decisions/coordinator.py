@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 from quorate.control.local_time import decision_time_at
 from quorate.core.authority import purposes
-from quorate.core.authority.step_context import Answered, CommitRequest, Outcome
+from quorate.core.authority.step_context import CommitRequest, Outcome, Responded
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime, FutureTimes
 from quorate.core.failover.batch import decide_batch, intent_after
@@ -50,18 +50,18 @@ class Coordinator:
         self._wall_s = wall_s
         self._last_wall_s = 0.0
         self._uptimes = NodeUptimes()
-        self._answered_revision = 0
+        self._min_revision = 0
         """The revision that the cache must reach before assignments are decided again."""
         self._waiting: dict[str, float | None] = {}
         """Groups that wait, and the time when the wait ends, if known. Every decision checks these groups again."""
 
-    def answered(self, outcome: Outcome) -> None:
+    def on_outcome(self, outcome: Outcome) -> None:
         """Process the outcome of a transaction with assignments.
 
         If it was rejected, its groups are decided again after the cache has changed.
         """
-        if isinstance(outcome, Answered):
-            self._answered_revision = outcome.result.position.revision
+        if isinstance(outcome, Responded):
+            self._min_revision = outcome.result.position.revision
 
     def forget(self) -> None:
         """Forget all waiting groups and times, because this node is not the coordinator any more."""
@@ -78,7 +78,7 @@ class Coordinator:
             touched = touched | {group for group, at_s in self._waiting.items() if at_s is not None}
         if self._next_maintenance_end_s is not None and wall_s >= self._next_maintenance_end_s:
             touched = touched | view.groups.keys()
-        if not touched or coordinator is None or view.position.revision < self._answered_revision:
+        if not touched or coordinator is None or view.position.revision < self._min_revision:
             return None, [], touched
         leads = Unchanged(keys.COORDINATOR, coordinator.revision)
         formed = forming_record(view, self._node, wall_s)

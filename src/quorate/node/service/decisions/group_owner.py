@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.authority.step_context import Answered, CommitRequest, Outcome
+from quorate.core.authority.step_context import CommitRequest, Outcome, Responded
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_clone_instance
 from quorate.core.failover.hanging_disk import REPORTS_S, may_reset_for
@@ -376,12 +376,12 @@ class GroupOwner:
         writes = tuple(Put(keys.status_group(self.node, group), encode(reported)) for group, reported in batch.items())
         return CommitRequest(purposes.ReportGroups(), tuple(guards), writes)
 
-    def facts_answered(self, outcome: Outcome) -> None:
+    def on_status_outcome(self, outcome: Outcome) -> None:
         """Process the outcome of a status transaction.
 
         Its groups are rechecked, which finds what is still unwritten.
         """
-        if isinstance(outcome, Answered):
+        if isinstance(outcome, Responded):
             self._status_revision = outcome.result.position.revision
         self._view.touched |= self._status_sent
         self._status_sent = frozenset()

@@ -14,7 +14,7 @@ from typing import Final
 from quorate.core.authority import purposes
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Order, Report
-from quorate.core.authority.step_context import Answered, CommitRequest, Note, Outcome, ReadRequest, Request, Unknown
+from quorate.core.authority.step_context import CommitRequest, Note, Outcome, ReadRequest, Request, Responded, Unknown
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import FutureTimes
 from quorate.core.failover.replica_answers import replicated_resource
@@ -100,7 +100,7 @@ class DaemonDecisions:
         """The time when the next watchdog has certainly reset its machine, in seconds since boot."""
         self._repeat_step = False
         """True if the last decision changes the order to the sentinel. The next step then follows immediately."""
-        self._full_read: Answered | None = None
+        self._full_read: Responded | None = None
 
     # ---------------------------------------------------------------- inputs
 
@@ -134,7 +134,7 @@ class DaemonDecisions:
         items = tuple(items)
         self.view.reset(position, items)
         if sent_at is not None:
-            self._full_read = Answered(sent_at, Snapshot(position, items))
+            self._full_read = Responded(sent_at, Snapshot(position, items))
 
     def watched(self, position: Position, changes: Iterable[Change]) -> None:
         """Apply changes from the store's watch to the cache."""
@@ -150,18 +150,18 @@ class DaemonDecisions:
         if isinstance(outcome, Unknown):
             self._unanswered[purpose] = min(unanswered + 1, len(PATIENCE) - 1)
         if isinstance(purpose, purposes.MembershipPurpose):
-            renewal = self.membership.answered(request, outcome, now, self.view.authority)
+            renewal = self.membership.handle_outcome(request, outcome, now, self.view.authority)
             if renewal is not None:
                 self._outputs.append(renewal)
             return
         match purpose:
             case purposes.ReportGroups():
-                self._group_owner.facts_answered(outcome)
+                self._group_owner.on_status_outcome(outcome)
             case purposes.Assign():
-                self._coordinator.answered(outcome)
+                self._coordinator.on_outcome(outcome)
             case purposes.ReportReplica():
                 assert isinstance(request, CommitRequest)
-                self._replicas.answered(purpose.resource, request, outcome)
+                self._replicas.on_outcome(purpose.resource, request, outcome)
             case purposes.ReportNode("paths"):
                 self._paths_due_at = 0.0  # a further report waits for a turn of its own
             case purposes.ClearStopping() | purposes.CountFailures() | purposes.RecordResets() | purposes.ReportNode():
@@ -304,14 +304,14 @@ class DaemonDecisions:
         if self._full_read is not None:
             answered, self._full_read = self._full_read, None
             read = ReadRequest(purposes.RenewLease(), (keys.member(self.node), keys.COORDINATOR))
-            renewal = self.membership.answered(read, answered, now, self.view.authority)
+            renewal = self.membership.handle_outcome(read, answered, now, self.view.authority)
             self._outputs += [renewal] if renewal is not None else []
         self._outputs += step.notes
         if step.order is not self._order:
             self._order = step.order
             self._outputs.append(step.order)
         for request in step.requests:
-            self._ask(request)
+            self._send(request)
         leads = self.membership.leads(self.view.authority, report)
         touched = self._touched(now, newly_leading=leads and not self._led)
         self._led = leads
@@ -395,19 +395,19 @@ class DaemonDecisions:
         request, decided, again = self._coordinator.assign(touched)
         self._outputs += decided
         if request is not None:
-            self._ask(request)
+            self._send(request)
         return again
 
     def _count_failures(self, busy: frozenset[purposes.Purpose]) -> None:
         if purposes.CountFailures() not in busy:
             guards, writes = failure_count_transaction(self.view, self._wall_s(), self._common_outage)
             if writes:
-                self._ask(CommitRequest(purposes.CountFailures(), guards, writes))
+                self._send(CommitRequest(purposes.CountFailures(), guards, writes))
 
     def _record_resets(self, now: float, busy: frozenset[purposes.Purpose]) -> None:
         (guards, writes), self._next_reset_at = self._resets.step(self.view, now)
         if writes and purposes.RecordResets() not in busy:
-            self._ask(CommitRequest(purposes.RecordResets(), guards, writes))
+            self._send(CommitRequest(purposes.RecordResets(), guards, writes))
 
     def _write_own_status(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> None:
         """Write this node's status: software, watchdog, lapses and paths (rule 14: only while it is up)."""
@@ -433,7 +433,7 @@ class DaemonDecisions:
             paths,
         ):
             if request is not None and request.purpose not in busy:
-                self._ask(request)
+                self._send(request)
 
     def _has_turn_for_paths(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> bool:
         """Return False while other nodes report their paths, or while this node needs the store for its lease."""
@@ -461,7 +461,7 @@ class DaemonDecisions:
                 if isinstance(wanted, ReplicaOrder):
                     self._outputs.append(wanted)
                 else:
-                    self._ask(wanted)
+                    self._send(wanted)
         spent = self.view.authority.expulsions_left == 0
         if up and self._group_owner.stuck_groups and not spent and self.membership.give_up():
             stuck = ", ".join(sorted(self._group_owner.stuck_groups.values()))
@@ -470,7 +470,7 @@ class DaemonDecisions:
         if up and purposes.ReportGroups() not in busy:
             request = self._group_owner.report_status(now)
             if request is not None:
-                self._ask(request)
+                self._send(request)
 
     def _in_order(self, groups: set[str]) -> list[str]:
         """Sort the groups: the core group first, then higher priorities.
@@ -480,7 +480,7 @@ class DaemonDecisions:
         known = self.view.groups
         return sorted(groups, key=lambda g: known[g].record.start_rank if g in known else (True, 0, g))
 
-    def _ask(self, request: Request) -> None:
+    def _send(self, request: Request) -> None:
         self._next_id += 1
         self._requests[self._next_id] = request
         is_urgent = request.purpose != purposes.ReportNode("paths")
@@ -522,6 +522,6 @@ class DaemonDecisions:
         elif not any(request.purpose == purposes.ClearStopping() for request in self._requests.values()):
             renewed = replace(known.record, stopping=False, restarting=False)
             key = f"{keys.INTENT_NODE}{self.node}"
-            self._ask(
+            self._send(
                 CommitRequest(purposes.ClearStopping(), (Unchanged(key, known.revision),), (Put(key, encode(renewed)),))
             )

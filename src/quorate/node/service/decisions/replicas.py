@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import Final
 
 from quorate.core.authority import purposes
-from quorate.core.authority.step_context import Answered, CommitRequest, Outcome
+from quorate.core.authority.step_context import CommitRequest, Outcome, Responded
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.first_data import first_data_obstacle
 from quorate.core.failover.replica_answers import replica_statuses
@@ -158,8 +158,8 @@ class Replicas:
                         pass
             # A stopped primary's last position is written immediately, so that rolled-back data is always noticed.
             is_stopped = assignment.record.owner == self._node and state.in_force is None
-            asked = is_stopped or assignment.record.phase == "choose"
-            request = self._report(spec, state, incarnation, now, asked=asked)
+            urgent = is_stopped or assignment.record.phase == "choose"
+            request = self._report(spec, state, incarnation, now, urgent=urgent)
             if request is not None and not written:
                 yield request
 
@@ -300,13 +300,13 @@ class Replicas:
         )
         return CommitRequest(purposes.ReportReplica(spec.id), guards, (Put(key, encode(record)),))
 
-    def answered(self, resource: str, request: CommitRequest, outcome: Outcome) -> None:
+    def on_outcome(self, resource: str, request: CommitRequest, outcome: Outcome) -> None:
         """Process a request's outcome, and remember whether the store now lists the local data as incomplete."""
         known = self._view.resources.get(resource)
         if known is None:
             return
         self._view.touched.add(known.record.group)
-        if isinstance(outcome, Answered) and isinstance(outcome.result, Committed) and outcome.result.succeeded:
+        if isinstance(outcome, Responded) and isinstance(outcome.result, Committed) and outcome.result.succeeded:
             for write in request.writes:
                 if isinstance(write, Put) and write.key == keys.REPLICATION + resource:
                     self._note_given_up(resource, write.value)
@@ -341,7 +341,7 @@ class Replicas:
         )
 
     def _report(
-        self, spec: ResourceSpec, state: ReplicaState, incarnation: str, now: float, *, asked: bool
+        self, spec: ResourceSpec, state: ReplicaState, incarnation: str, now: float, *, urgent: bool
     ) -> CommitRequest | None:
         """Return the transaction that reports the replica; None if there is nothing new, or if it is too early."""
         status, known = (
@@ -352,7 +352,7 @@ class Replicas:
         if member is None or (known is not None and known.record == status):
             return None
         early = now - self._reported_at.get(spec.id, 0.0) < REPORT_INTERVAL_S
-        if known is not None and early and not asked and known.record.counts == status.counts:
+        if known is not None and early and not urgent and known.record.counts == status.counts:
             details = replace(known.record.details, lags=status.details.lags, progress=status.details.progress)
             previous = replace(known.record, position=status.position, highest=status.highest, details=details)
             if previous.problem and status.problem:  # the text can differ at each attempt

@@ -162,7 +162,7 @@ class Backups:
         if is_on != "t":
             return NEEDS_RESTART
         keeper = self._keeper = self._keeper or Keeper(
-            self._context, self._repository, self.other_data, self._record, self._ask
+            self._context, self._repository, self.other_data, self._record, self._query
         )
         wrong = check_schedules(self._settings())
         if not self._is_idle:
@@ -183,7 +183,7 @@ class Backups:
             )
         return wrong[0].reason if wrong else ""
 
-    async def _ask(self, statement: str) -> Row:
+    async def _query(self, statement: str) -> Row:
         """Query the primary on a separate connection, because the main one may be busy."""
         try:
             return (await self._server.query(statement, kind=OWN_SESSION))[0]
@@ -228,12 +228,14 @@ class Backups:
         with contextlib.suppress(ResourceProblem):  # the rebuild reports any directory that is in its way
             await wait_with_progress(self._context, "deleting unfinished restores", self._restores.tidy())
 
-    async def seed_replica(self, ask: Callable[[], Awaitable[PrimaryState | None]], *, after_adoption: bool) -> bool:
+    async def seed_replica(
+        self, query_primary: Callable[[], Awaitable[PrimaryState | None]], *, after_adoption: bool
+    ) -> bool:
         """Seed the empty data directory from a backup.
 
-        Return False if that is impossible. `ask` queries the primary.
+        Return False if that is impossible. `query_primary` queries the primary.
         """
-        if (primary := await ask()) is None:
+        if (primary := await query_primary()) is None:
             return False
         try:
             await self._configure()
@@ -241,7 +243,7 @@ class Backups:
                 await self._record.read(), primary, only_present_timeline=after_adoption
             )
             position = await wait_with_progress(self._context, "restoring a backup", restore)
-            if not (await ask() or primary).can_continue(position):
+            if not (await query_primary() or primary).can_continue(position):
                 raise ResourceFailed("the primary cannot continue the archive")
         except ResourceProblem as problem:
             self._context.log(f"copying from the primary, and not from a backup: {problem}", level="warning")
@@ -260,8 +262,8 @@ class Backups:
             if self._is_primary and self._keeper is None:
                 await self.step()
             await self._start(request)
-        answer: Json = msgspec.to_builtins(self._jobs.state(request.id))
-        return answer
+        response: Json = msgspec.to_builtins(self._jobs.state(request.id))
+        return response
 
     async def _start(self, request: DatabaseJobRequest) -> None:
         if request.action == "restore":

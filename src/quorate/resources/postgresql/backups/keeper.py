@@ -68,7 +68,7 @@ def now_s() -> float:
 class Keeper:
     """Maintains the repository for one primary and configuration.
 
-    `ask` queries the primary. All methods raise ResourceProblem.
+    `query` queries the primary. All methods raise ResourceProblem.
     """
 
     def __init__(
@@ -77,14 +77,20 @@ class Keeper:
         repository: Repository,
         other: OtherData,
         record: StoredRecord,
-        ask: Callable[[str], Awaitable[Row]],
+        query: Callable[[str], Awaitable[Row]],
     ) -> None:
         self.backups: list[Backup] = []
         """The backups from which the current data can be restored, oldest first."""
         self.writes = False
         self.problem = ""
         """Why this primary has read-only access, or why it needs a new repository."""
-        self._context, self._repository, self._other, self._record, self._ask = context, repository, other, record, ask
+        self._context, self._repository, self._other, self._record, self._query = (
+            context,
+            repository,
+            other,
+            record,
+            query,
+        )
         self._is_whole = False
         """True if the archive has no gap after the newest backup."""
         self._look_due_s = self._gaps_due_s = 0.0
@@ -100,11 +106,11 @@ class Keeper:
         async with self._one_backup:
             known_loss = self._record.value.loss if self._record.value is not None else ""
             catalog = await self.look()
-            asked = wanted or due_kind(self._repository.settings, self.backups, now_s()) * bool(self.backups)
-            if not wanted and not (self.writes and (asked or not self._is_whole or await self._lacks_tablespace())):
+            requested = wanted or due_kind(self._repository.settings, self.backups, now_s()) * bool(self.backups)
+            if not wanted and not (self.writes and (requested or not self._is_whole or await self._lacks_tablespace())):
                 return catalog
             self._require_writer()
-            kind = (asked or "incr") if self.backups and self.backups[-1] == catalog.backups[-1] else "full"
+            kind = (requested or "incr") if self.backups and self.backups[-1] == catalog.backups[-1] else "full"
             await self._repository.run(
                 "--repo=1", f"--type={kind}", "--no-expire-auto", "backup", limit_ms=LONG_TIMEOUT_MS
             )
@@ -113,10 +119,14 @@ class Keeper:
             if not self._is_whole:
                 raise ResourceFailed("the new backup cannot be restored, because the archive lacks its WAL")
             self._context.log(f"backup {self.backups[-1].shown.name} is complete")
-            if asked and known_loss:
+            if requested and known_loss:
                 await self._note(loss="")
             # After a restore, the oldest backup may still be needed for a second attempt.
-            if asked and self._repository.options.get("expire-auto") != "n" and not self.backups[-1].has_damaged_pages:
+            if (
+                requested
+                and self._repository.options.get("expire-auto") != "n"
+                and not self.backups[-1].has_damaged_pages
+            ):
                 await self._repository.run("--repo=1", "expire", limit_ms=LONG_TIMEOUT_MS)
                 return await self._repository.catalog()
             return catalog
@@ -124,7 +134,7 @@ class Keeper:
     async def _lacks_tablespace(self) -> bool:
         """Return True if a tablespace was created after the last backup. No restore can start from that backup."""
         async with self._one_look:  # all queries share one session
-            current = {*map(int, (await self._ask(TABLESPACES))[0].split())}
+            current = {*map(int, (await self._query(TABLESPACES))[0].split())}
         if not current or not self.backups:
             return False
         detailed = (await self._repository.catalog(self.backups[-1].shown.name)).backups
@@ -134,7 +144,7 @@ class Keeper:
         """Create a named restore point, and archive the WAL up to it. Return its LSN."""
         self._require_writer()
         async with self._one_look:
-            (place,) = await self._ask(f"SELECT pg_create_restore_point('{name}') - '0/0'")
+            (place,) = await self._query(f"SELECT pg_create_restore_point('{name}') - '0/0'")
         await self._repository.run("check")
         return int(place)
 
@@ -151,7 +161,7 @@ class Keeper:
             repository, self._look_due_s = self._repository, 0.0
             record, catalog = (await self._record.own()).at(repository.location), await repository.catalog()
             writer, origin = await repository.writer(catalog), await self._other.origin(repository.settings.data_folder)
-            log = read_log(await self._ask(PRIMARY_LOG))
+            log = read_log(await self._query(PRIMARY_LOG))
             allowed = access(record, writer, catalog, log.data, origin)
             if takes and allowed != "write":
                 await self._require_continuation(repository, catalog, writer, log, origin)
