@@ -15,8 +15,8 @@ _P_PIDFD, _MFD_CLOEXEC = 3, 1
 def _call(function: str, *arguments: int | bytes) -> int:
     import ctypes
 
-    words = (ctypes.c_long(one) if isinstance(one, int) else one for one in arguments)
-    result: int = getattr(ctypes.CDLL(None, use_errno=True), function)(*words)
+    converted = (ctypes.c_long(one) if isinstance(one, int) else one for one in arguments)
+    result: int = getattr(ctypes.CDLL(None, use_errno=True), function)(*converted)
     if result < 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
     return result

@@ -56,10 +56,10 @@ def main() -> None:
         gc.freeze()  # skip the final garbage collection at exit
 
 
-def status_text(words: list[str]) -> str:
+def status_text(argv: list[str]) -> str:
     """Return the output of a status command. On "" or an exception, the full CLI must run instead."""
-    as_json = words[-1:] == ["--json"]
-    path = PATHS.get(" ".join(words[:-1] if as_json else words))
+    as_json = argv[-1:] == ["--json"]
+    path = PATHS.get(" ".join(argv[:-1] if as_json else argv))
     if path is None or any(map(os.environ.get, _OTHER_ENDPOINT)) or not sys.stdout:
         return ""
     if as_json:

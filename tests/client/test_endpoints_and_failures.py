@@ -55,7 +55,7 @@ def test_expired_certificate_is_named_as_the_reason_why_no_node_answers() -> Non
 
 
 def words(given: str = "") -> list[str]:
-    return [endpoint.words for endpoint in find_endpoints(given)]
+    return [endpoint.label for endpoint in find_endpoints(given)]
 
 
 def test_client_uses_given_endpoint_then_environment_then_local_socket_then_profile(

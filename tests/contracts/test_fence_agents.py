@@ -65,7 +65,7 @@ async def test_fence_agent_switches_a_plug_off_and_on_and_reports_its_status(wor
 async def test_unknown_plug_is_a_failure_with_a_message(world: World) -> None:
     answer = await call(world, "off", "9")
     assert answer.status == 1
-    assert "plug" in answer.words
+    assert "plug" in answer.detail
 
 
 async def test_missing_fence_agent_gives_a_message_and_no_exit_status(world: World) -> None:
@@ -73,7 +73,7 @@ async def test_missing_fence_agent_gives_a_message_and_no_exit_status(world: Wor
     assert not world.agents.has("fence_nowhere")
     answer = await world.agents.call("fence_nowhere", {"action": "off"}, 1.0)
     assert answer.status is None
-    assert answer.words
+    assert answer.detail
 
 
 @pytest.mark.slow
@@ -88,8 +88,8 @@ async def test_fence_agent_that_hangs_is_killed_with_its_child_process(tmp_path:
 async def test_secrets_are_not_in_the_output_or_the_arguments_of_a_fence_agent(tmp_path: Path) -> None:
     world = Real(tmp_path)
     answer = await call(world, "off", how="echo")
-    assert "passwd" in answer.words
-    assert "very secret" not in answer.words
+    assert "passwd" in answer.detail
+    assert "very secret" not in answer.detail
     assert (tmp_path / "calls").read_text() == "off 7 1\n"
 
 
@@ -107,20 +107,20 @@ async def test_program_that_is_not_a_fence_agent_in_the_directory_is_not_run(tmp
 async def test_secrets_that_contain_each_other_are_removed_from_the_output(tmp_path: Path) -> None:
     world = Real(tmp_path)
     answer = await call(world, "off", how="echo", login="hunter2", passwd="hunter2horse")
-    assert "hunter" not in answer.words
-    assert "horse" not in answer.words
+    assert "hunter" not in answer.detail
+    assert "horse" not in answer.detail
 
 
 async def test_encoded_password_is_removed_from_the_output(tmp_path: Path) -> None:
     answer = await call(Real(tmp_path), "off", how="encode", passwd="hun ter/2 horse")
     headers = "Authorization: Basic *** Authorization: Basic cm9vdDp***"  # the user, root
-    assert answer.words == f"GET /off?password=*** GET /off?password=*** {headers}"
+    assert answer.detail == f"GET /off?password=*** GET /off?password=*** {headers}"
 
 
 async def test_short_password_is_removed_from_the_output(tmp_path: Path) -> None:
     answer = await call(Real(tmp_path), "off", how="echo", passwd="apc")
-    assert "***" in answer.words
-    assert "apc" not in answer.words
+    assert "***" in answer.detail
+    assert "apc" not in answer.detail
 
 
 async def test_only_the_end_of_a_very_long_output_is_kept(tmp_path: Path) -> None:
@@ -131,12 +131,12 @@ async def test_only_the_end_of_a_very_long_output_is_kept(tmp_path: Path) -> Non
         _, max_bytes = tracemalloc.get_traced_memory()
     finally:
         tracemalloc.stop()
-    assert answer.words == "…the end", "the line that the limit divides is dropped"
+    assert answer.detail == "…the end", "the line that the limit divides is dropped"
     assert max_bytes < 8 << 20, "it prints 32 MiB"
 
 
 async def test_password_at_the_cut_of_a_long_output_is_removed_completely(tmp_path: Path) -> None:
-    assert (await call(Real(tmp_path), "off", how="far")).words == "…the end"
+    assert (await call(Real(tmp_path), "off", how="far")).detail == "…the end"
 
 
 def _ends(process: int) -> bool:

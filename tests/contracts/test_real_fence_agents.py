@@ -47,22 +47,22 @@ async def checked(world: NodeInMemory, parameters: dict[str, str], plugs: dict[s
 
 async def test_real_agent_switches_a_machine_off_and_reports_that_with_status_2(controller: Controller) -> None:
     answer = await call("fence_redfish", controller.parameters, "off", password=controller.password)
-    assert (answer.status, controller.resets) == (0, ["ForceOff"]), answer.words
+    assert (answer.status, controller.resets) == (0, ["ForceOff"]), answer.detail
     answer = await call("fence_redfish", controller.parameters, "status", passwd=controller.password)  # the older name
-    assert answer.status == 2, answer.words
+    assert answer.status == 2, answer.detail
 
 
 async def test_real_agent_with_a_wrong_password_fails_and_switches_nothing(controller: Controller) -> None:
     answer = await call("fence_redfish", {**controller.parameters, "verbose": "1"}, "off", password="wrong horse")
     assert (answer.status, controller.resets) == (1, [])
-    assert "Unable to get PowerState" in answer.words
+    assert "Unable to get PowerState" in answer.detail
 
 
 @pytest.mark.parametrize("password", ['"in quotes"', "a=b ends with a blank "])
 async def test_real_agent_gets_a_password_without_any_change(controller: Controller, password: str) -> None:
     controller.password = password
     answer = await call("fence_redfish", controller.parameters, "status", password=password)
-    assert answer.status == 0, answer.words
+    assert answer.status == 0, answer.detail
 
 
 async def test_fence_test_fails_if_a_real_agent_calls_a_running_node_off(world: NodeInMemory, tmp_path: Path) -> None:

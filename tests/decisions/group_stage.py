@@ -23,7 +23,7 @@ from quorate.core.explain.group import explain_group
 from quorate.core.failover.decide import decide
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import in_words, node_name
+from quorate.core.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.checks import CheckReport, CheckSpec
@@ -403,7 +403,10 @@ class GroupStage(Stage):
 
     def _made(self, made: Assignment) -> str:
         view, name = self.cluster.view, made.group.replace("@", "@n")
-        owner, reasons_text = node_name(view, made.owner), "; ".join(in_words(view, reason) for reason in made.reasons)
+        owner, reasons_text = (
+            node_name(view, made.owner),
+            "; ".join(format_reason(view, reason) for reason in made.reasons),
+        )
         what = ""
         match made.phase:
             case "run":
@@ -430,10 +433,10 @@ class GroupStage(Stage):
         spec = view.groups[group].record
         placement_state = PlacementState(view, self.cluster.wall_s())
         decision_time = NodeUptimes().decision_time(view, self.cluster.wall_s())
-        waits = [in_words(view, reason) for reason in decide(placement_state, spec, decision_time).waits]
+        waits = [format_reason(view, reason) for reason in decide(placement_state, spec, decision_time).waits]
         order = StartOrder(view, self.cluster.wall_s()).wait_of(spec)
         if order is not None and "offline" in words and view.intent(group).persistent_state:
-            waits.append(in_words(view, order.reason))
+            waits.append(format_reason(view, order.reason))
         return f"{words}, waits: {'; '.join(waits)}" if waits else words
 
     verbs: ClassVar[tuple[Verb, ...]] = (

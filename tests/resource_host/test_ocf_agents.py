@@ -59,7 +59,7 @@ SLOW_S = 60.0
 
 def test_metadata_of_an_agent_become_properties_and_time_limits() -> None:
     found = read_metadata(METADATA, "web")
-    assert found.words == "A web server"
+    assert found.description == "A web server"
     assert [(one.name, one.required, one.default, one.choices) for one in found.parameters] == [
         ("Config", True, "", ()),
         ("port", False, "80", ()),  # the agent has a default, so the value is not required

@@ -69,13 +69,13 @@ async def test_missing_program_raises_the_error_of_the_system(run: Run) -> None:
 @pytest.mark.parametrize("script", ["sleep 600", "exec >&- 2>&-; sleep 600", "while echo; do sleep 0.01; done"])
 async def test_program_is_killed_at_its_time_limit(run: Run, script: str) -> None:
     ended = await run(ChildProgram(("sh", "-c", script), timeout_s=0.1))
-    assert (ended.status, ended.words) == (None, "did not exit within 0.1 s")
+    assert (ended.status, ended.summary) == (None, "did not exit within 0.1 s")
 
 
 @pytest.mark.parametrize("script", ["yes", "yes >&2"])
 async def test_program_is_killed_when_it_prints_too_much(run: Run, script: str) -> None:
     ended = await run(ChildProgram(("sh", "-c", script), timeout_s=LONG_S, max_bytes=1000))
-    assert (ended.status, ended.words) == (None, "printed more than 1000 bytes")
+    assert (ended.status, ended.summary) == (None, "printed more than 1000 bytes")
     assert len(ended.output + ended.errors) < 100_000
 
 
@@ -116,7 +116,7 @@ async def test_program_that_cannot_die_is_not_waited_for(tmp_path: Path) -> None
     made = await shell("truncate -s 4M disk; mkfs.ext4 -q disk; mkdir at; mount -o loop disk at; fsfreeze -f at")
     try:
         assert made.status == 0, made.errors
-        assert (await shell("echo > at/file", 0.3)).words == "did not exit within 0.3 s"
+        assert (await shell("echo > at/file", 0.3)).summary == "did not exit within 0.3 s"
     finally:
         await shell("fsfreeze -u at; umount --lazy at")
 

@@ -175,7 +175,7 @@ async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
         return f"{receiver.target} cannot be run: {problem.strerror}"
     if ended.status == 0:
         return ""
-    return _short(_with_detail(f"{receiver.target} {ended.words}", ended.errors.decode(errors="replace")), {})
+    return _short(_with_detail(f"{receiver.target} {ended.summary}", ended.errors.decode(errors="replace")), {})
 
 
 def _with_detail(what: str, detail: str) -> str:

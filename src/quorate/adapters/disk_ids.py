@@ -19,9 +19,9 @@ def read_tag(device: str, tag: str) -> str:
     Raises OSError. Can block indefinitely on the disk, so call it in a thread.
     """
     drop_cache(device)
-    words = (BLKID, "--probe", "--match-tag", tag, "--output", "value", device)
+    argv = (BLKID, "--probe", "--match-tag", tag, "--output", "value", device)
     # Keep the thread busy while blkid is stuck in the kernel. Otherwise each call would add another process.
-    ended = ChildProgram(words, timeout_s=PROGRAM_TIMEOUT_S, must_die=True).run_blocking()
+    ended = ChildProgram(argv, timeout_s=PROGRAM_TIMEOUT_S, must_die=True).run_blocking()
     if ended.status is None or (ended.status and ended.errors):
-        raise OSError(ended.errors.decode(errors="replace").strip() or f"blkid {ended.words}")
+        raise OSError(ended.errors.decode(errors="replace").strip() or f"blkid {ended.summary}")
     return ended.output.decode(errors="replace").strip()

@@ -67,7 +67,7 @@ class InstalledAgents:
         except OSError as problem:
             return AgentResult(None, f"{program} cannot be run: {problem.strerror}")
         if ended.status is None:
-            return AgentResult(None, f"the fence agent {ended.words} and was killed")
+            return AgentResult(None, f"the fence agent {ended.summary} and was killed")
         return AgentResult(ended.status, end_of_output(ended.output, inputs))
 
 

@@ -59,7 +59,7 @@ def end_now(minor: int) -> None:
     if status.has_disk:
         (marks / drbd.ENDED).touch()
     if not status.is_silent:
-        refusal = _refusal(*drbd.disconnect_words(minor))
+        refusal = _refusal(*drbd.disconnect_arguments(minor))
         if (now := drbd.read_status(minor)) is not None and not now.is_silent:
             raise OSError(errno.EBUSY, f"/dev/drbd{minor} is still connected: {refusal}")
     if status.is_primary and _refusal("secondary", str(minor)):
@@ -78,11 +78,11 @@ def end_now(minor: int) -> None:
         raise OSError(errno.EBUSY, f"/dev/drbd{minor} cannot be stopped: {problem}")
 
 
-def _refusal(*words: str) -> str:
+def _refusal(*arguments: str) -> str:
     """Run drbdsetup. Return its error message, or "" on success."""
     with os.fdopen(os.memfd_create("drbdsetup"), "w+b") as said:
         outputs = [(os.POSIX_SPAWN_DUP2, said.fileno(), number) for number in (1, 2)]
-        pid = os.posix_spawn(drbd.SETUP, (drbd.SETUP, *words), {}, file_actions=outputs, setsigmask=())  # noqa: TID251 - sentinel
+        pid = os.posix_spawn(drbd.SETUP, (drbd.SETUP, *arguments), {}, file_actions=outputs, setsigmask=())  # noqa: TID251 - sentinel
         with os.fdopen(os.pidfd_open(pid), "rb") as handle, selectors.DefaultSelector() as end:
             end.register(handle, selectors.EVENT_READ)
             if not end.select(PROGRAM_TIMEOUT_S):

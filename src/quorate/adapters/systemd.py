@@ -167,20 +167,20 @@ async def reload() -> None:
     await _systemctl("daemon-reload", timeout_s=RELOAD_TIMEOUT_S)
 
 
-async def _systemctl(*words: str, timeout_s: float = RESPONSE_TIMEOUT_S) -> str:
+async def _systemctl(*arguments: str, timeout_s: float = RESPONSE_TIMEOUT_S) -> str:
     """Run systemctl and return its output. Retry up to `RESPONSE_TIMEOUT_S` while systemd is unreachable."""
     for _ in range(round(RESPONSE_TIMEOUT_S / RETRY_S)):
         try:
-            return await _run(words, timeout_s)
+            return await _run(arguments, timeout_s)
         except SystemdFailed as problem:
             if not _NOT_REACHED.search(str(problem)):
                 raise
         await asyncio.sleep(RETRY_S)
-    return await _run(words, timeout_s)
+    return await _run(arguments, timeout_s)
 
 
-async def _run(words: tuple[str, ...], timeout_s: float) -> str:
-    command = ("systemctl", "--no-pager", "--no-ask-password", *words)
+async def _run(arguments: tuple[str, ...], timeout_s: float) -> str:
+    command = ("systemctl", "--no-pager", "--no-ask-password", *arguments)
     try:
         ended = await ChildProgram(
             command, timeout_s=timeout_s, environment=tool_environment() | {"LC_ALL": "C"}, is_urgent=True
@@ -188,7 +188,7 @@ async def _run(words: tuple[str, ...], timeout_s: float) -> str:
     except OSError as problem:
         raise SystemdFailed(f"systemctl cannot be started: {problem}") from problem
     if ended.status is None:  # the job continues in systemd
-        raise SystemdFailed(f"systemctl {words[0]} {ended.words}")
+        raise SystemdFailed(f"systemctl {arguments[0]} {ended.summary}")
     if ended.status:
         raise SystemdFailed(" ".join(ended.errors.decode(errors="replace").split()) or f"exit status {ended.status}")
     return ended.output.decode(errors="replace")

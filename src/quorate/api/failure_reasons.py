@@ -23,7 +23,7 @@ from quorate.core.membership.eviction_steps import stuck_groups, vote_obstacle
 from quorate.core.membership.versions import software_of
 from quorate.core.placement.choose import place
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import in_words, node_name
+from quorate.core.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.messages.message import with_kind
 from quorate.model.problems import Problem, error, limited_problems, warning
@@ -139,7 +139,7 @@ def _not_on_target(view: ClusterView, group: str, began_s: float) -> Problem:
         target = node_name(view, failed_nodes[0])
         return error("group_failed_on_target", where=name, group=name, tried=tried, target=target, node=here)
     if now.reasons:
-        why = in_words(view, now.reasons[-1])
+        why = format_reason(view, now.reasons[-1])
         return error("group_move_prevented", where=name, group=name, reason=why, node=here)
     return error("group_not_moved", where=name, group=name, node=here)
 
@@ -147,7 +147,7 @@ def _not_on_target(view: ClusterView, group: str, began_s: float) -> Problem:
 def _cannot_leave(view: ClusterView, group: str, node: int) -> Problem:
     spec, placement_state = view.groups[group].record, PlacementState(view)
     found = [reason for reason in place(placement_state, spec, "move").against if reason.node != node]
-    against = "; ".join(in_words(view, reason) for reason in found)
+    against = "; ".join(format_reason(view, reason) for reason in found)
     steps = "; or ".join(steps_to_accept_group(placement_state, spec, found)) or _explain_command(spec.name)
     return error(
         "group_cannot_leave",

@@ -110,4 +110,4 @@ def _options(option: str, networks: Mapping[str, str]) -> list[str]:
 
 
 def _said(ended: Ended) -> str:
-    return " ".join((ended.errors or ended.output).decode(errors="replace").split())[-600:] or ended.words
+    return " ".join((ended.errors or ended.output).decode(errors="replace").split())[-600:] or ended.summary

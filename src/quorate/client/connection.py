@@ -173,7 +173,7 @@ class Connection:
                 await self._leave(node)
                 failure: CallFailed = NoConnection([no_connection(str(loss), [node.endpoint])])
                 if changes and loss.was_sent:
-                    failure = OutcomeUnknown([error("answer_lost", receiver=node.endpoint.words, problem=loss)])
+                    failure = OutcomeUnknown([error("answer_lost", receiver=node.endpoint.label, problem=loss)])
                     if not is_repeatable:
                         raise failure from loss
                 attempts.add(failure)
@@ -268,13 +268,13 @@ class Connection:
 
     async def _connect(self, avoided: Collection[_Node]) -> _Node | NoConnection:
         """Return a new connection to the first node that responds and is not avoided."""
-        skipped, names = {node.endpoint.words for node in avoided}, {node.name for node in avoided}
-        endpoints = [endpoint for endpoint in self._endpoints if endpoint.words not in skipped]
+        skipped, names = {node.endpoint.label for node in avoided}, {node.name for node in avoided}
+        endpoints = [endpoint for endpoint in self._endpoints if endpoint.label not in skipped]
         timeout_s = FIRST_RESPONSE_TIMEOUT_S if len(endpoints) > 1 else RESPONSE_TIMEOUT_S
         why, cause, unknown = "no other node", None, ""
         for endpoint in endpoints:
             if endpoint.socket is not None and not endpoint.socket.exists():
-                why = f"{endpoint.words}: no such file"
+                why = f"{endpoint.label}: no such file"
                 continue
             link = self._link_type(endpoint)
             try:
@@ -286,8 +286,8 @@ class Connection:
                         self._on_outdated(me.outdated)
                     return _Node(link, endpoint, me.node, me.time_s)
             except LinkLost as loss:
-                why, cause = f"{endpoint.words}: {loss}", loss
-                unknown = unknown or (endpoint.words if loss.is_unknown else "")
+                why, cause = f"{endpoint.label}: {loss}", loss
+                unknown = unknown or (endpoint.label if loss.is_unknown else "")
             except BaseException:  # the caller has canceled the request
                 await link.close()
                 raise
@@ -341,4 +341,4 @@ def _who_am_i(response: Response, endpoint: Endpoint) -> WhoAmI:
     try:
         return decode(response.content, WhoAmI, "answer")
     except Damaged:
-        return WhoAmI(name="", role="", node=endpoint.words)
+        return WhoAmI(name="", role="", node=endpoint.label)

@@ -35,7 +35,7 @@ class Endpoint(LocalValue):
     context_directory: Path | None = None
 
     @property
-    def words(self) -> str:
+    def label(self) -> str:
         """Return the endpoint in the form in which users write it."""
         return f"unix:{self.socket}" if self.socket is not None else self.url
 
@@ -155,9 +155,9 @@ def no_connection(why: str, endpoints: list[Endpoint], unknown: str = "") -> Pro
                 return error("profile_not_valid_now", where="endpoint", begin=begin, end=end, now=now)
     local = local_socket()
     if local is not None and [one.socket for one in endpoints] == [local]:
-        problem = why.removeprefix(f"{endpoints[0].words}: ")
+        problem = why.removeprefix(f"{endpoints[0].label}: ")
         if os.strerror(errno.EACCES) in problem:
             return error("no_permission", file=local, problem=problem)
         return error("service_not_answering", problem=problem)
-    tried = ", ".join(endpoint.words for endpoint in endpoints)
+    tried = ", ".join(endpoint.label for endpoint in endpoints)
     return error("no_connection", where="endpoint", endpoints=tried, problem=why)

@@ -35,11 +35,11 @@ def decision_time_at(
     zone = zone_of(view.cluster_spec.time_zone)
     local = datetime.fromtimestamp(wall_s, UTC).astimezone(zone)
     left = timedelta(hours=1) - timedelta(minutes=local.minute, seconds=local.second, microseconds=local.microsecond)
-    when = partial(time_words, view, wall_s)
+    when = partial(format_at_time, view, wall_s)
     return DecisionTime(wall_s, local.hour, wall_s + left.total_seconds(), up_since_s, joining_since_s, when=when)
 
 
-def time_words(view: ClusterView, wall_s: float, at_s: float) -> str:
+def format_at_time(view: ClusterView, wall_s: float, at_s: float) -> str:
     """Format a time in the cluster's time zone to end a sentence, such as " at 22:07" or " on 3 May at 22:07".
 
     A time after `wall_s` includes seconds, because users wait for it. The time 0.0 means unknown, and gives "".
@@ -53,9 +53,9 @@ def time_words(view: ClusterView, wall_s: float, at_s: float) -> str:
     return f"{day} at {at:%H:%M:%S}" if at_s > wall_s else f"{day} at {at:%H:%M}"
 
 
-def moment_words(view: ClusterView, wall_s: float, at_s: float) -> str:
-    """Format a time like `time_words`, to follow "since" or "until": "22:07" or "3 May at 22:07"."""
-    return time_words(view, wall_s, at_s)[len(" at ") :]
+def format_moment(view: ClusterView, wall_s: float, at_s: float) -> str:
+    """Format a time like `format_at_time`, to follow "since" or "until": "22:07" or "3 May at 22:07"."""
+    return format_at_time(view, wall_s, at_s)[len(" at ") :]
 
 
 def month_at(zone: tzinfo | None, wall_s: float) -> tuple[str, float]:

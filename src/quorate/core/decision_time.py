@@ -34,7 +34,7 @@ class FutureTimes(MutableState):
         return met_s
 
 
-def _no_words(_at_s: float) -> str:
+def _no_time_text(_at_s: float) -> str:
     return ""
 
 
@@ -50,7 +50,7 @@ class DecisionTime(LocalValue):
     """For each node: since when the deciding node has seen its join request (wall clock)."""
     future_times: FutureTimes | None = None
     """None in explanations and forecasts, which take all recorded times as they are."""
-    when: Callable[[float], str] = _no_words
+    when: Callable[[float], str] = _no_time_text
     """Formats a wall-clock time as the end of a sentence, such as " at 22:07". Empty if the time is unknown."""
 
     def as_past(self, at_s: float) -> float:

@@ -19,7 +19,7 @@ from quorate.core.membership.quarantine import is_near_quarantine
 from quorate.core.membership.versions import software_of
 from quorate.core.placement.state import node_obstacle
 from quorate.core.quorum.votes import majority_of
-from quorate.core.reasons import in_words, node_name
+from quorate.core.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.availability import NOT_COUNTED
 from quorate.model.base import LocalValue, encode, replace
@@ -86,7 +86,7 @@ def _staying_groups(view: ClusterView, drill: Drill, decision_time: DecisionTime
             where=f"group.{view.groups[one.group].record.name}",
             group=view.groups[one.group].record.name,
             node=node_name(view, drill.node),
-            why=in_words(view, one.waits[-1]),
+            why=format_reason(view, one.waits[-1]),
         )
         for one in predict(view, changed, decision_time).waiting
     ]
@@ -99,7 +99,7 @@ def _not_ready(view: ClusterView, node: int, wall_s: float, drilled: int = 0) ->
     """
     obstacle = node_obstacle(view, node, wall_s)
     if obstacle is not None:
-        return in_words(view, obstacle)
+        return format_reason(view, obstacle)
     suspicion = view.authority.members[node].record.suspicion
     is_suspected = suspicion is not None and suspicion.author != drilled
     return f"{node_name(view, node)} is suspected to have failed" if is_suspected else None
@@ -228,7 +228,11 @@ def drill_sentence(drill: Drill) -> str:
     """Describe the outcome of a drill in one sentence."""
     if drill.state in ACTIVE:
         return "the drill is under way" if drill.state == "running" else "the drill begins soon"
-    text = f"the drill {drill.state}" if drill.state == "succeeded" else f"the drill {_WORDS[drill.state]}: {drill.why}"
+    text = (
+        f"the drill {drill.state}"
+        if drill.state == "succeeded"
+        else f"the drill {_STATE_TEXT[drill.state]}: {drill.why}"
+    )
     if drill.groups:
         longest = seconds(drill.groups[0].away_ms)
         text += (
@@ -237,7 +241,7 @@ def drill_sentence(drill: Drill) -> str:
     return text
 
 
-_WORDS: Final[dict[DrillState, str]] = {
+_STATE_TEXT: Final[dict[DrillState, str]] = {
     "failed": "has failed",
     "interrupted": "was interrupted",
     "refused": "did not begin",

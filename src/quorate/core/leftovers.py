@@ -58,9 +58,9 @@ def resources_to_search(view: ClusterView, node: int, noted: Sequence[str], wall
 def found_elsewhere(view: ClusterView) -> list[tuple[ResourceSpec, int, str]]:
     """Return each resource that was found on a node where it should not run, with that node and its message."""
     return [
-        (view.resources[resource].record, node, words)
+        (view.resources[resource].record, node, message)
         for node in sorted(view.types.keys() & view.authority.up())
-        for resource, words in sorted(view.types[node].record.found.items())
+        for resource, message in sorted(view.types[node].record.found.items())
         if resource in view.resources and not _belongs_on(view, view.resources[resource].record, node)
     ]
 

@@ -56,7 +56,7 @@ def sentence(reason: Reason, name_of: NameOf, *, past: bool = False) -> str:
     return filled(text, values)
 
 
-def state_words(state: ResourceState) -> str:
+def resource_state_text(state: ResourceState) -> str:
     """Format a resource state as the text after its name, such as "is online". Say if it cannot run."""
     unable = {"cannot_here": " (it cannot run there)", "cannot_anywhere": " (it cannot run on any node)"}
     return in_state(shown_state(state)) + unable.get(state, "")
@@ -90,7 +90,7 @@ def node_title(view: ClusterView, node: int) -> str:
     return with_kind(node_name(view, node))
 
 
-def in_words(view: ClusterView, reason: Reason) -> str:
+def format_reason(view: ClusterView, reason: Reason) -> str:
     """Format a reason as text, with the node names from `view`."""
     return sentence(reason, lambda node: node_name(view, node))
 

@@ -69,10 +69,10 @@ class Demo:
         lab = self.scenario.lab
         return next(m.name for m in lab.plan.node_machines if lab.backend.is_on(m))
 
-    def cli(self, *words: str) -> float:
+    def cli(self, *argv: str) -> float:
         """Run a command on a node that is powered on. Return the boot time at which it started."""
         began_s = boot_time_s()
-        self.scenario.cli(self.running_node(), *words)
+        self.scenario.cli(self.running_node(), *argv)
         return began_s
 
     def restart_all_nodes(self) -> None:

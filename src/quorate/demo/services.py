@@ -208,12 +208,10 @@ class Services(Demo):
     ) -> list[str]:
         """Create a resource that depends on the resources `needs`. Return its name, as a list."""
         name = f"{group}-{part}"
-        words = [word for setting in settings for word in ("--set", setting)]
+        argv = [word for setting in settings for word in ("--set", setting)]
         if needs:
-            words += ["--depends-on", " and ".join(f"[{need}]" for need in needs)]
-        self.cli(
-            *("resource", "create", name, "--group", group, "--type", type_name, *words, "--restart-delay-ms", "0")
-        )
+            argv += ["--depends-on", " and ".join(f"[{need}]" for need in needs)]
+        self.cli(*("resource", "create", name, "--group", group, "--type", type_name, *argv, "--restart-delay-ms", "0"))
         return [name]
 
     # ---------------------------------------------------------------- steps
@@ -301,8 +299,8 @@ class Services(Demo):
     def _shell(self, machine: str, command: str) -> str:
         """Run a shell command on a machine, and return its output. Raise LabError if the command fails."""
         lab = self.scenario.lab
-        words = ("bash", "-ec", command)
-        done = backends.run(lab.backend, lab.machine(machine), words, timeout_s=COMMAND_TIMEOUT_S, capture=True)
+        argv = ("bash", "-ec", command)
+        done = backends.run(lab.backend, lab.machine(machine), argv, timeout_s=COMMAND_TIMEOUT_S, capture=True)
         if done.returncode:
             first = command.strip().splitlines()[0]
             raise LabError("lab_program_failed", command=f"{first} on {machine}", problem=backends.error_text(done))

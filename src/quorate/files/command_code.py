@@ -79,12 +79,12 @@ class CodeSearch:
         elif INTERPRETER.fullmatch(program.name):
             yield from inner.of_interpreter(arguments[1:], program.name)
 
-    def of_wrapper(self, words: Sequence[str], name: str = "") -> Iterator[Path]:
+    def of_wrapper(self, arguments: Sequence[str], name: str = "") -> Iterator[Path]:
         """Follow the arguments of the wrapper `name`, or one simple command of a shell."""
         search, awaits_lock_file = self, name == "flock"
-        for at, (before, word) in enumerate(itertools.pairwise(("", *words))):
+        for at, (before, word) in enumerate(itertools.pairwise(("", *arguments))):
             if (name, before) in {("env", "-S"), ("flock", "-c")}:
-                yield from search.of_shell_line(" ".join(words[at:]))
+                yield from search.of_shell_line(" ".join(arguments[at:]))
                 return
             if name == "env" and (before in {"-C", "--chdir"} or word.startswith("--chdir=")):
                 search = replace(search, directory=search.directory / word.removeprefix("--chdir="))
@@ -95,7 +95,7 @@ class CodeSearch:
             elif awaits_lock_file:
                 awaits_lock_file = False
             else:
-                yield from search.of_name(word, words[at + 1 :])
+                yield from search.of_name(word, arguments[at + 1 :])
                 return
 
     def of_name(self, name: str, arguments: Sequence[str]) -> Iterator[Path]:
@@ -110,11 +110,11 @@ class CodeSearch:
             if not directory.startswith("/usr/"):  # on older Debian systems, the group staff can write to /usr/local
                 yield program
 
-    def of_interpreter(self, words: Sequence[str], name: str) -> Iterator[Path]:
+    def of_interpreter(self, arguments: Sequence[str], name: str) -> Iterator[Path]:
         """Follow the arguments of an interpreter."""
         is_shell = SHELL.fullmatch(name)
         with_value = r"-[a-z]*[oO]" if is_shell else r"-[WX]" if name.startswith("py") else ""
-        for before, word in itertools.pairwise(("", *words)):
+        for before, word in itertools.pairwise(("", *arguments)):
             if word.startswith("-") or (before and re.fullmatch(with_value, before)):
                 continue
             if is_shell and re.fullmatch(r"-[a-z]*c[a-z]*", before):

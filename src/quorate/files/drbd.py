@@ -127,7 +127,7 @@ def resource_name(minor: int) -> str:
     return f"quorate-{minor}"
 
 
-def disconnect_words(minor: int) -> tuple[str, ...]:
+def disconnect_arguments(minor: int) -> tuple[str, ...]:
     """Return the drbdsetup arguments that disconnect a device. Raises OSError.
 
     Without `--force`, both sides would agree that the standby is outdated, and the primary would continue alone.

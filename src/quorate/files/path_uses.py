@@ -40,8 +40,10 @@ def path_checks(definitions: Iterable[PropertyDefinition], values: Mapping[str, 
     for definition in definitions:
         paths = _paths(definition, values)
         if paths and (problems := _problems(definition, paths, values)) is not None:
-            reason, words = next(filter(None, problems), ""), f"root can safely use {', '.join(paths)}"
-            yield NodeCheck(code=PATH_SAFE, words=words, passed=not reason, reason=reason, property=definition.name)
+            reason, description = next(filter(None, problems), ""), f"root can safely use {', '.join(paths)}"
+            yield NodeCheck(
+                code=PATH_SAFE, words=description, passed=not reason, reason=reason, property=definition.name
+            )
 
 
 async def path_refusal(

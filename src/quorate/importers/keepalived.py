@@ -31,7 +31,7 @@ PROTOCOL_FLAGS: Final = {
 """Statements without a value that concern only keepalived's protocol."""
 FAILBACK: Final = ("auto_failback_type", "failback_stable_s")
 ROUTE_TYPE: Final = "ocf:heartbeat:Route"
-ROUTE_WORDS: Final = {
+ROUTE_KEYWORDS: Final = {
     "to": "destination",
     "via": "gateway",
     "gw": "gateway",
@@ -131,10 +131,12 @@ def _address(statement: Statement, interface: str) -> Settings:
 
 def _route(statement: Statement) -> Settings:
     """Return the properties for the Route agent, or nothing if the agent cannot express the route."""
-    words, found = statement.take_all(), Settings()
-    while words:
-        word = words.pop(0)
-        name, value = (ROUTE_WORDS[word], words.pop(0)) if word in ROUTE_WORDS and words else ("destination", word)
+    tokens, found = statement.take_all(), Settings()
+    while tokens:
+        word = tokens.pop(0)
+        name, value = (
+            (ROUTE_KEYWORDS[word], tokens.pop(0)) if word in ROUTE_KEYWORDS and tokens else ("destination", word)
+        )
         value = "0.0.0.0/0" if value == "default" else value
         if name in found or (name not in {"device", "table"} and _read_address(value) is None):
             return {}

@@ -68,7 +68,7 @@ class Tracking:
 
 def _is_usable(report: ImportReport, entry: Statement, weight: Statement | None) -> bool:
     """Report the entry and return False if its result is reversed. Report a weight, because checks have none."""
-    if "reverse" in (*entry.words, *(weight.words if weight else ())):
+    if "reverse" in (*entry.arguments, *(weight.arguments if weight else ())):
         report.left_out(entry)
         return False
     of_script = weight.take() if weight is not None else "0"
@@ -85,10 +85,10 @@ def _read_script(report: ImportReport, source: Statement, user: str) -> CheckSet
     if command is None or not (text := command.take()):
         return None
     command.accept()
-    if not (words := _plain_words(text)):
+    if not (argv := _plain_argv(text)):
         # Pass the command in the environment: in the shell's arguments, `pgrep -f` would always match itself. Use Bash,
         # because keepalived's samples use /dev/tcp.
-        words = [f"SCRIPT={text}", "/bin/bash", "-c", 'eval "$SCRIPT"']
+        argv = [f"SCRIPT={text}", "/bin/bash", "-c", 'eval "$SCRIPT"']
         report.differs(command, warning("import_script_shell", name=name))
         if _READS_COMMAND_LINES.search(text):
             report.differs(command, warning("import_script_processes", name=name))
@@ -99,7 +99,7 @@ def _read_script(report: ImportReport, source: Statement, user: str) -> CheckSet
     timeout_ms = _accepted(source.last("timeout"), milliseconds, *RANGES["timeout_ms"]) or interval_ms
     rise = _accepted(source.last("rise"), whole_number, *RANGES["failures"]) or 1
     return CheckSettings(
-        targets=(COMMAND_PREFIX + shlex.join(words if words[0].startswith("/") else ["/usr/bin/env", *words]),),
+        targets=(COMMAND_PREFIX + shlex.join(argv if argv[0].startswith("/") else ["/usr/bin/env", *argv]),),
         user=user,
         interval_ms=interval_ms,
         timeout_ms=min(timeout_ms, RANGES["timeout_ms"][1]),
@@ -108,13 +108,13 @@ def _read_script(report: ImportReport, source: Statement, user: str) -> CheckSet
     )
 
 
-def _plain_words(command: str) -> list[str]:
+def _plain_argv(command: str) -> list[str]:
     """Return a command's argv, or nothing if the command needs a shell."""
     try:
-        words = shlex.split(command)
+        argv = shlex.split(command)
     except ValueError:
         return []
-    return [] if _FOR_A_SHELL.search(_QUOTED.sub("", command)) or _OF_A_SHELL.intersection(words[:1]) else words
+    return [] if _FOR_A_SHELL.search(_QUOTED.sub("", command)) or _OF_A_SHELL.intersection(argv[:1]) else argv
 
 
 def _accepted(statement: Statement | None, read: Callable[[str], int | None], minimum: int, maximum: int) -> int | None:

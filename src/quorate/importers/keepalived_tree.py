@@ -23,7 +23,7 @@ class Statement(Tracked):
     def __init__(self, name: str, line: int, parent: Statement | None = None) -> None:
         super().__init__(line)
         self.name, self.parent = name, parent
-        self.words: list[str] = []
+        self.arguments: list[str] = []
         """The arguments after the name."""
         self.inside: list[Statement] = []
         self._taken: set[int] = set()
@@ -31,20 +31,20 @@ class Statement(Tracked):
     def take(self) -> str:
         """Return the first argument, or "", and mark it as read. The caller must handle every value."""
         self._taken.add(0)
-        return next(iter(self.words), "")
+        return next(iter(self.arguments), "")
 
     def take_after(self, keyword: str) -> str:
         """Return the argument after a keyword, such as `eth0` in `dev eth0`, or ""."""
-        if keyword not in self.words[:-1]:
+        if keyword not in self.arguments[:-1]:
             return ""
-        place = self.words.index(keyword)
+        place = self.arguments.index(keyword)
         self._taken |= {place, place + 1}
-        return self.words[place + 1]
+        return self.arguments[place + 1]
 
     def take_all(self) -> list[str]:
         """Return the name and all arguments, for a statement that is a list."""
-        self._taken.update(range(len(self.words)))
-        return [self.name, *self.words]
+        self._taken.update(range(len(self.arguments)))
+        return [self.name, *self.arguments]
 
     def all(self, *names: str) -> list[Statement]:
         """Return the statements in the block with one of these names."""
@@ -63,7 +63,7 @@ class Statement(Tracked):
     @property
     def title(self) -> str:
         """The statement's text."""
-        return _shown([self.name, *self.words])
+        return _shown([self.name, *self.arguments])
 
     @property
     def holder(self) -> str:
@@ -76,7 +76,7 @@ class Statement(Tracked):
 
     def unread_details(self) -> list[str]:
         """Return the unread arguments, as one string."""
-        rest = [word for place, word in enumerate(self.words) if place not in self._taken]
+        rest = [word for place, word in enumerate(self.arguments) if place not in self._taken]
         return [_shown(rest)] if rest else []
 
 
@@ -116,7 +116,7 @@ def read_statements(text: str) -> Statement:
                 current = Statement(_unquoted(word), number, blocks[-1])
                 blocks[-1].inside.append(current)
             else:
-                current.words.append(_unquoted(word))
+                current.arguments.append(_unquoted(word))
     if len(blocks) > 1:
         raise _wrong(blocks[-1].line, "this block does not end")
     return root

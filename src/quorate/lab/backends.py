@@ -69,10 +69,10 @@ class Backend(Protocol):
     def is_frozen(self, machine: Machine) -> bool:
         """Return True if the machine is frozen."""
 
-    def command(self, machine: Machine, words: Sequence[str]) -> list[str]:
-        """Return the host command that runs `words` on the machine."""
+    def command(self, machine: Machine, argv: Sequence[str]) -> list[str]:
+        """Return the host command that runs `argv` on the machine."""
 
-    def service_command(self, machine: Machine, words: Sequence[str]) -> list[str]:
+    def service_command(self, machine: Machine, argv: Sequence[str]) -> list[str]:
         """Return a command that starts a background service on the machine.
 
         If possible, the service gets its own delegated cgroup, as it would under systemd.
@@ -81,10 +81,10 @@ class Backend(Protocol):
     def execution_target(self, machine: Machine) -> commands.ExecutionTarget:
         """Return the cgroup and namespaces that a process must join to run on the machine."""
 
-    def network_command(self, machine: Machine, words: Sequence[str]) -> list[str]:
-        """Return a command that runs `words` on the host, but in the machine's network.
+    def network_command(self, machine: Machine, argv: Sequence[str]) -> list[str]:
+        """Return a command that runs `argv` on the host, but in the machine's network.
 
-        The started process is the program in `words` itself, so it receives signals directly.
+        The started process is the program in `argv` itself, so it receives signals directly.
         """
 
     def environment(self, machine: Machine) -> dict[str, str]:
@@ -141,17 +141,17 @@ class SharedKernel(abc.ABC):
 
 
 def run(
-    backend: Backend, machine: Machine, words: Sequence[str], *, timeout_s: float | None = None, capture: bool = False
+    backend: Backend, machine: Machine, argv: Sequence[str], *, timeout_s: float | None = None, capture: bool = False
 ) -> subprocess.CompletedProcess[str]:
     """Run a command on the machine and wait for it. With `capture`, return the output instead of showing it.
 
     With `capture`, a `quorate` command is forked from a process that has already imported `quorate`, to save time.
     """
     own = len(commands.PROGRAM)
-    if capture and tuple(words[:own]) == commands.PROGRAM:
-        return commands.run(backend.execution_target(machine), words[own:], backend.environment(machine), timeout_s)
+    if capture and tuple(argv[:own]) == commands.PROGRAM:
+        return commands.run(backend.execution_target(machine), argv[own:], backend.environment(machine), timeout_s)
     return subprocess.run(
-        backend.command(machine, words),
+        backend.command(machine, argv),
         env=backend.environment(machine),
         check=False,
         text=True,
@@ -166,7 +166,7 @@ def error_text(done: subprocess.CompletedProcess[str]) -> str:
     return " ".join((done.stderr or done.stdout).split()) or f"exit status {done.returncode}"
 
 
-def start(backend: Backend, machine: Machine, words: Sequence[str], log: Path) -> None:
+def start(backend: Backend, machine: Machine, argv: Sequence[str], log: Path) -> None:
     """Start a background command on the machine, without a terminal. Its output goes to `log`.
 
     The machine's init process becomes its parent. With a parent outside, each power loss would have to wait for the
@@ -174,7 +174,7 @@ def start(backend: Backend, machine: Machine, words: Sequence[str], log: Path) -
     """
     with log.open("ab") as file:
         subprocess.Popen(  # the program dies with its machine; nothing waits for it
-            backend.service_command(machine, words),
+            backend.service_command(machine, argv),
             env=backend.environment(machine),
             stdin=subprocess.DEVNULL,
             stdout=file,

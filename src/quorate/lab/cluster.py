@@ -180,13 +180,13 @@ class Lab:
         if self.plan.hardware:
             raise LabError("lab_without_shared_folder")
         shared = str(self.directory / SHARED_DIRECTORY)
-        words = ("mount", "--bind", shared, SHARED_POINT) if available else ("umount", "-l", SHARED_POINT)
+        argv = ("mount", "--bind", shared, SHARED_POINT) if available else ("umount", "-l", SHARED_POINT)
         with self.alone():
             began_s = boot_time_s()
-            done = backends.run(self.backend, machine, words, timeout_s=10.0, capture=True)
+            done = backends.run(self.backend, machine, argv, timeout_s=10.0, capture=True)
         if done.returncode:
             raise LabError(
-                "lab_program_failed", command=f"{' '.join(words)} on {machine.name}", problem=error_text(done)
+                "lab_program_failed", command=f"{' '.join(argv)} on {machine.name}", problem=error_text(done)
             )
         return began_s
 
@@ -267,9 +267,9 @@ class Lab:
         self.backend.kill(machine, found)
         return began_s
 
-    def execute(self, name_or_number: str | int, words: Sequence[str]) -> int:
+    def execute(self, name_or_number: str | int, argv: Sequence[str]) -> int:
         """Run a command on a machine, with the caller's terminal. Return its exit status."""
-        return backends.run(self.backend, self.machine(name_or_number), words).returncode
+        return backends.run(self.backend, self.machine(name_or_number), argv).returncode
 
     @contextlib.contextmanager
     def alone(self) -> Iterator[None]:

@@ -104,41 +104,41 @@ class Recipe:
 
     def share_quorum(self, machine: Machine) -> None:
         """Use the shared directory as the quorum storage, and wait until the quorum resource votes."""
-        words = ["quorum", "set", "node_and_disk_majority", "--directory", self.plan.quorum_path(self.folder)]
-        self._run_checked(machine, *words, "--wait", "--timeout", "50")
+        argv = ["quorum", "set", "node_and_disk_majority", "--directory", self.plan.quorum_path(self.folder)]
+        self._run_checked(machine, *argv, "--wait", "--timeout", "50")
         self.say(f"the quorum resource votes; its storage is {self.plan.quorum_path(self.folder)} on every node")
 
     def share_record(self, machine: Machine) -> None:
         """Use the shared directory for a light witness, and wait until either node may continue alone."""
-        words = ["quorum", "set", "light_witness", "--share", self.plan.quorum_path(self.folder)]
-        self.run_with_retries(machine, *words)  # the cluster refuses the command until the other node is up
-        self.run_with_retries(machine, *words, "--wait", "--timeout", "50")
+        argv = ["quorum", "set", "light_witness", "--share", self.plan.quorum_path(self.folder)]
+        self.run_with_retries(machine, *argv)  # the cluster refuses the command until the other node is up
+        self.run_with_retries(machine, *argv, "--wait", "--timeout", "50")
         self.say(f"the light witness is ready; its record is in {self.plan.quorum_path(self.folder)} on every node")
 
     def create(self, machine: Machine) -> None:
         """Create the cluster on this machine."""
-        words = ["cluster", "create", self.plan.name, "--profile", self.plan.profile]
+        argv = ["cluster", "create", self.plan.name, "--profile", self.plan.profile]
         if not self.plan.namespaces:
-            words.append("--no-fabric")
+            argv.append("--no-fabric")
         self._write_settings(machine)
         if self.plan.namespaces:  # without this option, the cluster would also use this network for heartbeats
-            words += ["--client-network", f"{CLIENT_NETWORK.name}={CLIENT_NETWORK.address(machine.host)}/24"]
-        self._run_checked(machine, *words, "--node-name", machine.name, *self._networks(machine))
+            argv += ["--client-network", f"{CLIENT_NETWORK.name}={CLIENT_NETWORK.address(machine.host)}/24"]
+        self._run_checked(machine, *argv, "--node-name", machine.name, *self._networks(machine))
         self.say(f"{machine.name} has created cluster {self.plan.name}")
 
     def token(self, machine: Machine) -> str:
         """Create a join token on this node, retrying until it is ready."""
         return self.run_with_retries(machine, "token", "create", "--quiet").split()[-1]
 
-    def run_with_retries(self, machine: Machine, *words: str) -> str:
+    def run_with_retries(self, machine: Machine, *argv: str) -> str:
         """Retry a command until it succeeds, and return its output. A node does not respond right after its start."""
         deadline_s = time.monotonic() + READY_TIMEOUT_S * self.plan.slow
         while True:
-            done = self._run_command(machine, *words)
+            done = self._run_command(machine, *argv)
             if done.returncode == 0:
                 return done.stdout
             if time.monotonic() >= deadline_s:
-                raise self._failure(machine, ("quorate", *words), done)
+                raise self._failure(machine, ("quorate", *argv), done)
             time.sleep(RETRY_PAUSE_S)
 
     def join(self, machine: Machine, token: str) -> None:
@@ -153,10 +153,10 @@ class Recipe:
         On a machine with systemd, the node also starts at every boot.
         """
         if self.plan.systemd:
-            words = shell_command(_ENABLE_NODE)
-            done = backends.run(self.backend, machine, words, timeout_s=self._timeout_s, capture=True)
+            argv = shell_command(_ENABLE_NODE)
+            done = backends.run(self.backend, machine, argv, timeout_s=self._timeout_s, capture=True)
             if done.returncode:
-                raise self._failure(machine, words, done)
+                raise self._failure(machine, argv, done)
             self.say(f"{machine.name} is started")
             return
         backends.start(self.backend, machine, (*self.program, "node", "run"), self.log(machine))
@@ -181,8 +181,8 @@ class Recipe:
         if not lines:
             return
         root = self.backend.environment(machine).get(ROOT_ENVIRONMENT, "")
-        words = shell_command(_WRITE_SETTINGS, f"{root}/etc/quorate", "\n".join(lines))
-        done = backends.run(self.backend, machine, words, timeout_s=self._timeout_s)
+        argv = shell_command(_WRITE_SETTINGS, f"{root}/etc/quorate", "\n".join(lines))
+        done = backends.run(self.backend, machine, argv, timeout_s=self._timeout_s)
         if done.returncode:
             raise self._failure(machine, ("sh",), done)
 
@@ -192,16 +192,16 @@ class Recipe:
         networks = [f"{network.name}={network.address(machine.host)}/24" for network in CLUSTER_NETWORKS]
         return [word for network in networks for word in ("--network", network)]
 
-    def _run_checked(self, machine: Machine, *words: str) -> None:
-        done = self._run_command(machine, *words)
+    def _run_checked(self, machine: Machine, *argv: str) -> None:
+        done = self._run_command(machine, *argv)
         if done.returncode:
-            raise self._failure(machine, ("quorate", *words[:2]), done)  # later arguments may contain a secret token
+            raise self._failure(machine, ("quorate", *argv[:2]), done)  # later arguments may contain a secret token
 
-    def _failure(self, machine: Machine, words: Sequence[str], done: subprocess.CompletedProcess[str]) -> LabError:
-        command, problem = " ".join(words), error_text(done)
+    def _failure(self, machine: Machine, argv: Sequence[str], done: subprocess.CompletedProcess[str]) -> LabError:
+        command, problem = " ".join(argv), error_text(done)
         return LabError(
             "lab_command_failed", command=command, machine=machine.name, problem=problem, log=self.log(machine)
         )
 
-    def _run_command(self, machine: Machine, *words: str) -> subprocess.CompletedProcess[str]:
-        return backends.run(self.backend, machine, (*self.program, *words), timeout_s=self._timeout_s, capture=True)
+    def _run_command(self, machine: Machine, *argv: str) -> subprocess.CompletedProcess[str]:
+        return backends.run(self.backend, machine, (*self.program, *argv), timeout_s=self._timeout_s, capture=True)

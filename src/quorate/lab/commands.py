@@ -40,13 +40,13 @@ class Request(Value, frozen=True, kw_only=True):
 
 
 def run(
-    execution_target: ExecutionTarget, words: Sequence[str], environment: Mapping[str, str], timeout_s: float | None
+    execution_target: ExecutionTarget, argv: Sequence[str], environment: Mapping[str, str], timeout_s: float | None
 ) -> subprocess.CompletedProcess[str]:
     """Run `quorate` with the given arguments on a machine, and wait for it to exit.
 
     Raise subprocess.TimeoutExpired if it takes longer than `timeout_s`.
     """
-    request = Request(execution_target=execution_target, words=tuple(words), environment=dict(environment))
+    request = Request(execution_target=execution_target, words=tuple(argv), environment=dict(environment))
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with here, _file("output") as output, _file("errors") as errors:
         with there:
@@ -56,8 +56,8 @@ def run(
             status = int(here.recv(16) or -signal.SIGKILL)  # no response: the machine has lost power
         except TimeoutError:
             assert timeout_s is not None
-            raise subprocess.TimeoutExpired(list(words), timeout_s, _written(output), _written(errors)) from None
-        return subprocess.CompletedProcess(words, status, _written(output).decode(), _written(errors).decode())
+            raise subprocess.TimeoutExpired(list(argv), timeout_s, _written(output), _written(errors)) from None
+        return subprocess.CompletedProcess(argv, status, _written(output).decode(), _written(errors).decode())
 
 
 def _file(name: str) -> BinaryIO:
@@ -73,8 +73,8 @@ def _loaded() -> socket.socket:
     """Start the fork server, which imports `quorate` once. Return the socket for sending commands."""
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with there:
-        words = python_module("quorate.cli.forked_commands", str(there.fileno()))
-        process = subprocess.Popen(words, pass_fds=[there.fileno()], stdin=subprocess.DEVNULL, start_new_session=True)
+        argv = python_module("quorate.cli.forked_commands", str(there.fileno()))
+        process = subprocess.Popen(argv, pass_fds=[there.fileno()], stdin=subprocess.DEVNULL, start_new_session=True)
 
     def end() -> None:
         here.close()

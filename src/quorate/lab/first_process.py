@@ -119,8 +119,8 @@ def _mount_all(directory: Path) -> None:
     _mount("--bind", str(directory.parent / SHARED_DIRECTORY), str(shared))
 
 
-def _mount(*words: str) -> None:
-    machine_disk.run("mount", *words)
+def _mount(*argv: str) -> None:
+    machine_disk.run("mount", *argv)
 
 
 def _reap() -> None:

@@ -128,8 +128,8 @@ class Ledger:
 
 def _detach(image: str) -> None:
     """Detach all loop devices of a disk. The kernel defers this until a device is unmounted."""
-    words = ("losetup", "--noheadings", "--output", "NAME", "--associated", image)
-    for device in subprocess.run(words, capture_output=True, text=True, check=False).stdout.split():
+    argv = ("losetup", "--noheadings", "--output", "NAME", "--associated", image)
+    for device in subprocess.run(argv, capture_output=True, text=True, check=False).stdout.split():
         subprocess.run(("losetup", "--detach", device), capture_output=True, check=False)
 
 

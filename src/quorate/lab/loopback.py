@@ -78,14 +78,14 @@ class Loopback(SharedKernel):
         found = self.processes(machine)
         return bool(found) and all(map(is_stopped, found))
 
-    def command(self, machine: Machine, words: Sequence[str]) -> list[str]:
+    def command(self, machine: Machine, argv: Sequence[str]) -> list[str]:
         """Return the command unchanged, because all nodes share the host."""
         self.execution_target(machine)
-        return list(words)
+        return list(argv)
 
-    def service_command(self, machine: Machine, words: Sequence[str]) -> list[str]:
-        """Return a command that starts `words` on the machine in the background."""
-        return self.command(machine, ("setsid", "--fork", *words))
+    def service_command(self, machine: Machine, argv: Sequence[str]) -> list[str]:
+        """Return a command that starts `argv` on the machine in the background."""
+        return self.command(machine, ("setsid", "--fork", *argv))
 
     def execution_target(self, machine: Machine) -> ExecutionTarget:
         """Return an empty target, because there are no namespaces to join. Raise LabError if the node is off."""
@@ -93,9 +93,9 @@ class Loopback(SharedKernel):
             raise LabError("machine_off", machine=machine.name)
         return ExecutionTarget()
 
-    def network_command(self, machine: Machine, words: Sequence[str]) -> list[str]:
+    def network_command(self, machine: Machine, argv: Sequence[str]) -> list[str]:
         """Return the command unchanged, because all nodes share one network."""
-        return self.command(machine, words)
+        return self.command(machine, argv)
 
     def environment(self, machine: Machine) -> dict[str, str]:
         """Return the environment with the node's root directory, and a marker that identifies its processes."""

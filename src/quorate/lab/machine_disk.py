@@ -83,11 +83,11 @@ def opened(device: str) -> Iterator[int]:
         yield top
 
 
-def run(*words: str) -> None:
+def run(*argv: str) -> None:
     """Run a program. Raises OSError with its error output."""
-    done = subprocess.run(words, capture_output=True, text=True, check=False)
+    done = subprocess.run(argv, capture_output=True, text=True, check=False)
     if done.returncode:
-        raise OSError(f"{' '.join(words)}: {' '.join(done.stderr.split())}")
+        raise OSError(f"{' '.join(argv)}: {' '.join(done.stderr.split())}")
 
 
 def _make(file: Path) -> None:

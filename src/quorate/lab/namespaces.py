@@ -57,14 +57,14 @@ class Namespaces(SharedKernel):
         self._make_groups(self._group_of(machine), self._commands_of(machine))
         directory = self._directory / machine.name
         directory.mkdir(exist_ok=True)
-        words = python_module(
+        argv = python_module(
             "quorate.lab.first_process", machine.name, str(directory), str(self._directory / LEDGER_FILE)
         )
         if systemd:
-            words += ("--systemd", *([f"systemd.mask={systemd_machine.UNIT}"] if bare else []))
+            argv += ("--systemd", *([f"systemd.mask={systemd_machine.UNIT}"] if bare else []))
         system = {name: value for name, value in os.environ.items() if name == systemd_machine.SYSTEM_ENVIRONMENT}
         starting = subprocess.Popen(
-            in_group(self._group_of(machine), words),
+            in_group(self._group_of(machine), argv),
             env=self.environment(machine) | system,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
@@ -108,18 +108,18 @@ class Namespaces(SharedKernel):
         """Return True if the machine's cgroup is frozen."""
         return cgroup.is_frozen(self._group_of(machine))
 
-    def command(self, machine: Machine, words: Sequence[str]) -> list[str]:
-        """Return a command that joins the machine's cgroup, enters all its namespaces and runs `words`."""
+    def command(self, machine: Machine, argv: Sequence[str]) -> list[str]:
+        """Return a command that joins the machine's cgroup, enters all its namespaces and runs `argv`."""
         target = str(self.execution_target(machine).first_process)
-        return in_group(self._commands_of(machine), ("nsenter", "--target", target, *_EVERYTHING, "--", *words))
+        return in_group(self._commands_of(machine), ("nsenter", "--target", target, *_EVERYTHING, "--", *argv))
 
-    def service_command(self, machine: Machine, words: Sequence[str]) -> list[str]:
-        """Return a command that starts `words` on the machine, in a new delegated cgroup."""
+    def service_command(self, machine: Machine, argv: Sequence[str]) -> list[str]:
+        """Return a command that starts `argv` on the machine, in a new delegated cgroup."""
         if self._has_systemd(machine):
-            return self.command(machine, ("setsid", "--fork", *words))
+            return self.command(machine, ("setsid", "--fork", *argv))
         group = Path(tempfile.mkdtemp(prefix="service-", dir=self._group_of(machine)))
         os.setxattr(group, "trusted.delegate", b"1")
-        return self.command(machine, ("setsid", "--fork", *in_group(group, words)))
+        return self.command(machine, ("setsid", "--fork", *in_group(group, argv)))
 
     def execution_target(self, machine: Machine) -> ExecutionTarget:
         """Return the machine's cgroup and init process. Raise LabError if the machine is frozen."""
@@ -127,10 +127,10 @@ class Namespaces(SharedKernel):
             raise LabError("machine_frozen", machine=machine.name)
         return ExecutionTarget(control_group=str(self._commands_of(machine)), first_process=self._first(machine).pid)
 
-    def network_command(self, machine: Machine, words: Sequence[str]) -> list[str]:
-        """Return a command that joins the machine's cgroup, enters only its network namespace and runs `words`."""
+    def network_command(self, machine: Machine, argv: Sequence[str]) -> list[str]:
+        """Return a command that joins the machine's cgroup, enters only its network namespace and runs `argv`."""
         return in_group(
-            self._commands_of(machine), ("nsenter", "--target", str(self._first(machine).pid), "--net", "--", *words)
+            self._commands_of(machine), ("nsenter", "--target", str(self._first(machine).pid), "--net", "--", *argv)
         )
 
     def environment(self, machine: Machine) -> dict[str, str]:
@@ -191,16 +191,14 @@ class Namespaces(SharedKernel):
         The wrapped command stays in the host's PID namespace.
         """
 
-        def inside(words: Sequence[str]) -> list[str]:
+        def inside(argv: Sequence[str]) -> list[str]:
             target = str(self._first(machine).pid)
             # Join the switch's cgroup: the machine may be frozen, and a command in its cgroup would freeze too.
-            return in_group(
-                self._group_of(self._switch_machine), ("nsenter", "--target", target, "--net", "--", *words)
-            )
+            return in_group(self._group_of(self._switch_machine), ("nsenter", "--target", target, "--net", "--", *argv))
 
         return inside
 
 
-def in_group(group: Path, words: Sequence[str]) -> list[str]:
-    """Return a command that joins a cgroup and then runs `words`."""
-    return list(shell_command(_JOIN, str(group), *words))
+def in_group(group: Path, argv: Sequence[str]) -> list[str]:
+    """Return a command that joins a cgroup and then runs `argv`."""
+    return list(shell_command(_JOIN, str(group), *argv))

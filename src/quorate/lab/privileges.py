@@ -51,9 +51,9 @@ def can_isolate_programs() -> bool:
 
 
 def _can_unshare(*options: str) -> bool:
-    words = ("unshare", "--pid", "--fork", *options, "true")
+    argv = ("unshare", "--pid", "--fork", *options, "true")
     try:
-        return subprocess.run(words, capture_output=True, check=False, timeout=_TIMEOUT_S).returncode == 0
+        return subprocess.run(argv, capture_output=True, check=False, timeout=_TIMEOUT_S).returncode == 0
     except FileNotFoundError:
         return False
 

@@ -60,36 +60,36 @@ def command(directory: Path, machine: Machine, hardware: Hardware, options: Sequ
     image, own = directory / IMAGE_DIRECTORY, directory / machine.name
     cards = ",".join(f"{network.interface}:{network.address(machine.host)}/24" for network in machine.networks)
     kernel = [_KERNEL_OPTIONS, f"machine={machine.name}", f"cards={cards}", *options]
-    words = [*PROGRAM, *_KVM]
+    argv = [*PROGRAM, *_KVM]
     if hardware.is_emulated:
         kernel.append(_FOR_EMULATION)
-        words = ["env", *map("=".join, slow_clock(directory, hardware).items()), _shared_time(directory), *PROGRAM]
+        argv = ["env", *map("=".join, slow_clock(directory, hardware).items()), _shared_time(directory), *PROGRAM]
     # The clocks of the running machines lag behind. A booting machine gets the same date.
     date = datetime.fromtimestamp(
         hardware.made_s + (now_s - hardware.made_s) / hardware.slow + skipped_s(directory), UTC
     )
-    words += ["-rtc", f"base={date:%Y-%m-%dT%H:%M:%S},clock=rt", *_boot(image, " ".join(kernel))]
-    words += ["-daemonize", "-pidfile", f"{own}/pid", "-qmp", f"unix:{own}/monitor,server=on,wait=off"]
-    words += ["-chardev", f"file,id=console,path={own}/{CONSOLE_LOG},append=on", "-serial", "chardev:console"]
-    words += ["-device", "virtio-rng-pci", "-device", "i6300esb"]
+    argv += ["-rtc", f"base={date:%Y-%m-%dT%H:%M:%S},clock=rt", *_boot(image, " ".join(kernel))]
+    argv += ["-daemonize", "-pidfile", f"{own}/pid", "-qmp", f"unix:{own}/monitor,server=on,wait=off"]
+    argv += ["-chardev", f"file,id=console,path={own}/{CONSOLE_LOG},append=on", "-serial", "chardev:console"]
+    argv += ["-device", "virtio-rng-pci", "-device", "i6300esb"]
     # QEMU's writes stay in the host's page cache when it is killed, so it need not sync.
-    words += ["-drive", f"id=system,if=none,file={own}/system.qcow2,cache=unsafe"]
-    words += ["-device", "virtio-blk-pci,drive=system"]
+    argv += ["-drive", f"id=system,if=none,file={own}/system.qcow2,cache=unsafe"]
+    argv += ["-device", "virtio-blk-pci,drive=system"]
     for disk in hardware.disks:
         below = "failing" if _failure_mark(own, disk).exists() else "file"
         errors = ",".join(
             f"inject-error.{index}.event=none,inject-error.{index}.iotype={kind}"
             for index, kind in enumerate(("read", "write", "write-zeroes", "discard"))  # a repair needs a flush
         )
-        words += ["-blockdev", f"file,node-name={disk}-file,filename={disk_file(own, disk)},cache.no-flush=on"]
-        words += ["-blockdev", f"blkdebug,node-name={disk}-failing,image={disk}-file,{errors}"]
-        words += ["-blockdev", f"raw,node-name={disk},file={disk}-{below}"]
-        words += ["-device", f"virtio-blk-pci,drive={disk},serial={disk},werror=report,rerror=report"]
+        argv += ["-blockdev", f"file,node-name={disk}-file,filename={disk_file(own, disk)},cache.no-flush=on"]
+        argv += ["-blockdev", f"blkdebug,node-name={disk}-failing,image={disk}-file,{errors}"]
+        argv += ["-blockdev", f"raw,node-name={disk},file={disk}-{below}"]
+        argv += ["-device", f"virtio-blk-pci,drive={disk},serial={disk},werror=report,rerror=report"]
     for network in machine.networks:
         address = network.hardware_address(machine.host)
-        words += ["-netdev", f"tap,id={network.name},ifname={machine.port(network)},script=no,downscript=no"]
-        words += ["-device", f"virtio-net-pci,netdev={network.name},mac={address},romfile="]
-    return words
+        argv += ["-netdev", f"tap,id={network.name},ifname={machine.port(network)},script=no,downscript=no"]
+        argv += ["-device", f"virtio-net-pci,netdev={network.name},mac={address},romfile="]
+    return argv
 
 
 def slow_clock(directory: Path, hardware: Hardware) -> dict[str, str]:
@@ -161,11 +161,11 @@ def _kvm_works(image: Path) -> bool:
     kept = Path("/run/quorate-lab-kvm")
     if not kept.exists():
         output = b""
-        words = (*PROGRAM, *_KVM, "-no-reboot", "-serial", "stdio", *_boot(image, "console=ttyS0 quiet panic=-1"))
+        argv = (*PROGRAM, *_KVM, "-no-reboot", "-serial", "stdio", *_boot(image, "console=ttyS0 quiet panic=-1"))
         if os.access("/dev/kvm", os.W_OK):
             with contextlib.suppress(subprocess.TimeoutExpired):
                 output = subprocess.run(
-                    words, input=b"", capture_output=True, timeout=PROBE_TIMEOUT_S, check=False
+                    argv, input=b"", capture_output=True, timeout=PROBE_TIMEOUT_S, check=False
                 ).stdout
         kept.write_text("yes" if b"the kernel has reached init" in output else "no")
     return kept.read_text() == "yes"

@@ -64,30 +64,30 @@ class Scenario:
 
     # ---------------------------------------------------------------- commands
 
-    def cli(self, machine: str | int, *words: str) -> str:
+    def cli(self, machine: str | int, *argv: str) -> str:
         """Run a `quorate` command on a machine and return its output. Raise LabError if the command fails."""
         done = backends.run(
-            self.lab.backend, self.lab.machine(machine), (*PROGRAM, *words), timeout_s=COMMAND_TIMEOUT_S, capture=True
+            self.lab.backend, self.lab.machine(machine), (*PROGRAM, *argv), timeout_s=COMMAND_TIMEOUT_S, capture=True
         )
         if done.returncode:
             name = self.lab.machine(machine).name
-            command, log = " ".join(("quorate", *words)), self.lab.directory / name / RUN_LOG
+            command, log = " ".join(("quorate", *argv)), self.lab.directory / name / RUN_LOG
             raise LabError("lab_command_failed", command=command, machine=name, problem=error_text(done), log=log)
         return done.stdout
 
-    def cli_json(self, *words: str) -> dict[str, object]:
+    def cli_json(self, *argv: str) -> dict[str, object]:
         """Run a `quorate` command with `--json` on any running node, and return the decoded output."""
         problems: list[str] = []
         for machine in self.lab.plan.node_machines:
             if self.lab.backend.is_on(machine) and not self.lab.backend.is_frozen(machine):
                 try:
-                    output = json.loads(self.cli(machine.name, *words, "--json"))
+                    output = json.loads(self.cli(machine.name, *argv, "--json"))
                 except (LabError, ValueError) as problem:
                     problems.append(str(problem))
                     continue
                 if isinstance(output, dict):
                     return output
-        raise LabError("lab_silent", command=" ".join(words), problems="; ".join(problems) or "no node is on")
+        raise LabError("lab_silent", command=" ".join(argv), problems="; ".join(problems) or "no node is on")
 
     def until(self, what: str, holds: Callable[[], bool], timeout_s: float = 30.0, *, eager: bool = False) -> None:
         """Poll until `holds` returns True. Raise LabError after `timeout_s` seconds.
@@ -237,8 +237,8 @@ def is_web_server(command_line: bytes) -> bool:
     """Return True for the web server of a lab, but not for the process that starts it."""
     if PROCESS not in command_line:
         return False
-    words = command_line.split(b"\0")
-    return b"-S" in words and any(word.endswith(PROCESS) for word in words)
+    argv = command_line.split(b"\0")
+    return b"-S" in argv and any(word.endswith(PROCESS) for word in argv)
 
 
 def group_processes(lab: Lab, machine: Machine, is_of_group: Callable[[bytes], bool] = is_web_server) -> list[int]:

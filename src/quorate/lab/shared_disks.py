@@ -57,9 +57,9 @@ class SharedDisks:
         for disk, image in self._images.items():
             device = devices[disk] = _run("losetup", "--find", "--show", str(image))
             number = file_systems.device_number(device)
-            words = shell_command(_SHOW, path(disk), device, str(os.major(number)), str(os.minor(number)))
+            argv = shell_command(_SHOW, path(disk), device, str(os.major(number)), str(os.minor(number)))
             done = backends.run(
-                self.lab.backend, self.lab.machine(machine), words, timeout_s=COMMAND_TIMEOUT_S, capture=True
+                self.lab.backend, self.lab.machine(machine), argv, timeout_s=COMMAND_TIMEOUT_S, capture=True
             )
             if done.returncode:
                 raise LabError("lab_program_failed", command=f"mknod on {name}", problem=backends.error_text(done))
@@ -95,9 +95,9 @@ class SharedDisks:
             file_systems.flush_device(device, file_systems.device_number(device))
 
 
-def _run(*words: str) -> str:
+def _run(*argv: str) -> str:
     """Run a program on the host and return its output. Raise LabError if it fails."""
-    done = subprocess.run(words, capture_output=True, text=True, check=False)
+    done = subprocess.run(argv, capture_output=True, text=True, check=False)
     if done.returncode:
-        raise LabError("lab_program_failed", command=" ".join(words), problem=backends.error_text(done))
+        raise LabError("lab_program_failed", command=" ".join(argv), problem=backends.error_text(done))
     return done.stdout.strip()

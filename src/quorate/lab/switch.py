@@ -114,18 +114,18 @@ class Switch:
         return sorted(found, key=lambda cut: (cut.network, cut.sender, cut.receiver))
 
     def _ip(self, lines: Iterable[str], *, force: bool = False) -> None:
-        words = ["ip", *(["-force"] if force else []), "-batch", "-"]
-        _execute(self._inside(words), _text(lines), ignore_errors=force)
+        argv = ["ip", *(["-force"] if force else []), "-batch", "-"]
+        _execute(self._inside(argv), _text(lines), ignore_errors=force)
 
 
 def _text(lines: Iterable[str]) -> str:
     return "".join(line + "\n" for line in lines)
 
 
-def _execute(words: Sequence[str], text: str = "", *, ignore_errors: bool = False) -> str:
+def _execute(argv: Sequence[str], text: str = "", *, ignore_errors: bool = False) -> str:
     """Run a command with `text` as its input. Return its output, or raise LabError with its error message."""
-    done = subprocess.run(words, input=text, capture_output=True, text=True, check=False)
+    done = subprocess.run(argv, input=text, capture_output=True, text=True, check=False)
     if done.returncode and not ignore_errors:
-        command = " ".join((*words[-3:], *text.split()))
+        command = " ".join((*argv[-3:], *text.split()))
         raise LabError("lab_program_failed", command=command, problem=error_text(done))
     return done.stdout

@@ -81,11 +81,11 @@ def wait_for_boot(command: list[str], timeout_s: float) -> str:
     """
     # Enter the machine anew for each query. A process that enters while `start` changes the root directory can keep the
     # previous root, and would never find systemd.
-    words = (*command, "systemctl", "is-system-running", "--wait")
+    argv = (*command, "systemctl", "is-system-running", "--wait")
     deadline_s, output = time.monotonic() + timeout_s, "none"
     with contextlib.suppress(subprocess.TimeoutExpired):
         while (left_s := deadline_s - time.monotonic()) > 0:
-            done = subprocess.run(words, capture_output=True, text=True, timeout=left_s, check=False)
+            done = subprocess.run(argv, capture_output=True, text=True, timeout=left_s, check=False)
             if done.stdout.strip() in {"running", "degraded"}:
                 return ""
             output = " ".join((done.stdout + done.stderr).split())
@@ -168,5 +168,5 @@ def _bind(path: Path, place: Path) -> None:
     _mount("--bind", str(path), str(place))
 
 
-def _mount(*words: str) -> None:
-    machine_disk.run("mount", *words)
+def _mount(*argv: str) -> None:
+    machine_disk.run("mount", *argv)

@@ -74,9 +74,9 @@ class VirtualMachines(Namespaces):
         self._make_groups(self._group_of(machine))
         self._end_connection(machine)
         options = [f"systemd.mask={systemd_machine.UNIT}"] if bare else []
-        words = qemu.command(self._directory, machine, self._hardware, options, datetime.now(UTC).timestamp())
+        argv = qemu.command(self._directory, machine, self._hardware, options, datetime.now(UTC).timestamp())
         switch = str(self._first(self._switch_machine).pid)
-        self._on_computer(machine, in_group(self._group_of(machine), ("nsenter", "-t", switch, "--net", *words)))
+        self._on_computer(machine, in_group(self._group_of(machine), ("nsenter", "-t", switch, "--net", *argv)))
         self._ledger.record_process(machine.name, Process.of(int((own / "pid").read_text())))
         self._switch.plug(machine)
 
@@ -85,9 +85,9 @@ class VirtualMachines(Namespaces):
         timeout_s = BOOT_TIMEOUT_S * self._hardware.slow
         deadline_s, output = time.monotonic() + timeout_s, "none"
         while (left_s := deadline_s - time.monotonic()) > 0:
-            words = ("systemctl", "is-system-running", "--wait")
+            argv = ("systemctl", "is-system-running", "--wait")
             try:
-                done = backends.run(self, machine, words, timeout_s=left_s, capture=True)
+                done = backends.run(self, machine, argv, timeout_s=left_s, capture=True)
             except subprocess.TimeoutExpired:
                 break
             if done.stdout.strip() in {"running", "degraded"}:
@@ -129,15 +129,15 @@ class VirtualMachines(Namespaces):
         self._on_machine(machine, "kill", "-CONT", "-1")
 
     @override
-    def command(self, machine: Machine, words: Sequence[str]) -> list[str]:
-        """Return a command that runs `words` on the machine, as root."""
+    def command(self, machine: Machine, argv: Sequence[str]) -> list[str]:
+        """Return a command that runs `argv` on the machine, as root."""
         if not machine.number:
-            return super().command(machine, words)
+            return super().command(machine, argv)
         self._first(machine)
         if self.is_frozen(machine):
             raise LabError("machine_frozen", machine=machine.name)
         terminal = ("-t",) if os.isatty(0) and os.isatty(1) else ()
-        return self._ssh(machine, *terminal, "--", shlex.join(words))
+        return self._ssh(machine, *terminal, "--", shlex.join(argv))
 
     @override
     def environment(self, machine: Machine) -> dict[str, str]:
@@ -200,35 +200,35 @@ class VirtualMachines(Namespaces):
     def _make_disks(self, machine: Machine) -> None:
         own, below = self._directory / machine.name, self._directory / IMAGE_DIRECTORY / "system.qcow2"
         own.mkdir()
-        words = ("qemu-img", "create", "-f", "qcow2", "-F", "qcow2", "-b", str(below), str(own / "system.qcow2"))
-        self._on_computer(machine, words)
+        argv = ("qemu-img", "create", "-f", "qcow2", "-F", "qcow2", "-b", str(below), str(own / "system.qcow2"))
+        self._on_computer(machine, argv)
         for disk, size_mib in zip(self._hardware.disks, self._hardware.disks_mib, strict=True):
             with qemu.disk_file(own, disk).open("wb") as file:
                 file.truncate(size_mib << 20)
 
-    def _ssh(self, machine: Machine, *words: str) -> list[str]:
+    def _ssh(self, machine: Machine, *argv: str) -> list[str]:
         options = (f"-o{option}" for option in (*_SSH_OPTIONS, f"ControlPath={self._directory / machine.name}/ssh"))
         key, address = self._directory / IMAGE_DIRECTORY / "key", CONTROL_NETWORK.address(machine.host)
         ssh = ("ssh", "-F", "none", "-i", str(key), *options, f"root@{address}")
-        return self.network_command(self._client, (*ssh, *words))
+        return self.network_command(self._client, (*ssh, *argv))
 
     def _end_connection(self, machine: Machine) -> None:
         """Close the shared ssh master connection, which would not notice that the machine is off."""
         subprocess.run(self._ssh(machine, "-O", "exit"), capture_output=True, check=False, stdin=subprocess.DEVNULL)
 
-    def _on_machine(self, machine: Machine, *words: str) -> list[str]:
+    def _on_machine(self, machine: Machine, *argv: str) -> list[str]:
         try:
-            done = backends.run(self, machine, words, timeout_s=COMMAND_TIMEOUT_S * self._hardware.slow, capture=True)
+            done = backends.run(self, machine, argv, timeout_s=COMMAND_TIMEOUT_S * self._hardware.slow, capture=True)
             if not done.returncode:
                 return done.stdout.splitlines()
             problem = error_text(done)
         except subprocess.TimeoutExpired:
             problem = "the machine does not respond"
-        command, log = " ".join(words), self._log(machine)
+        command, log = " ".join(argv), self._log(machine)
         raise LabError("lab_command_failed", command=command, machine=machine.name, problem=problem, log=log)
 
-    def _on_computer(self, machine: Machine, words: Sequence[str]) -> None:
-        done = subprocess.run(words, capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
+    def _on_computer(self, machine: Machine, argv: Sequence[str]) -> None:
+        done = subprocess.run(argv, capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
         if done.returncode:
             raise self._not_started(machine, error_text(done))
 

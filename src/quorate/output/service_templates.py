@@ -481,24 +481,24 @@ def changes_of(answers: Answers, resources: tuple[NewResource, ...]) -> tuple[Ch
 def command_of(answers: Answers) -> str:
     """Return the equivalent CLI command, with a file name in place of each secret."""
     name, template = answers.get("name", ""), template_of(answers)
-    words = ["quorate", "add", name] if resources_of(answers) else ["quorate", "group", "create", name]
-    if not any(one.option == f"--{template.key}" for one in template.questions) and words[1] == "add":
-        words.append(f"--{template.key}")
+    argv = ["quorate", "add", name] if resources_of(answers) else ["quorate", "group", "create", name]
+    if not any(one.option == f"--{template.key}" for one in template.questions) and argv[1] == "add":
+        argv.append(f"--{template.key}")
     for one in template.questions[1:]:
         if one.is_secret:
-            words += ["--secret-file", f"{one.name}=FILE"] if answers.get(one.name) or not one.is_optional else []
+            argv += ["--secret-file", f"{one.name}=FILE"] if answers.get(one.name) or not one.is_optional else []
         elif one.name == "parameters":
-            words += _parameter_words(answers)
+            argv += _parameter_words(answers)
         elif one.name == "replicated":
-            words += [one.option] if answers.get(one.name) else []
+            argv += [one.option] if answers.get(one.name) else []
         elif (given := answers.get(one.name, "")) not in {"", one.default}:
-            words += [one.option, given] if one.option else [f"{one.name}={given}"]
-    words += ["--preferred", ",".join(_preferred(answers))] if _preferred(answers) else []
-    if words[1] == "add":
-        words += ["--possible-owner", ",".join(_possible_owners(answers))] if _possible_owners(answers) else []
-        words += ["--no-start"] if answers.get("start", "yes") != "yes" else []
+            argv += [one.option, given] if one.option else [f"{one.name}={given}"]
+    argv += ["--preferred", ",".join(_preferred(answers))] if _preferred(answers) else []
+    if argv[1] == "add":
+        argv += ["--possible-owner", ",".join(_possible_owners(answers))] if _possible_owners(answers) else []
+        argv += ["--no-start"] if answers.get("start", "yes") != "yes" else []
     lease = ["quorate", "cluster", "set", f"lease_ms={answers['lease_ms']}"] if answers.get("lease_ms") else []
-    return " && ".join(shlex.join(command) for command in (lease, words) if command)
+    return " && ".join(shlex.join(command) for command in (lease, argv) if command)
 
 
 def file_of(answers: Answers) -> str:

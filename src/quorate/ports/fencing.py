@@ -19,11 +19,11 @@ from quorate.model.base import LocalValue
 class AgentResult(LocalValue):
     """The result of one call of a fence agent.
 
-    `status` is the agent's exit status, or None if there was none. In that case, `words` is the reason.
+    `status` is the agent's exit status, or None if there was none. In that case, `detail` is the reason.
     """
 
     status: int | None
-    words: str = ""
+    detail: str = ""
 
 
 class FenceAgents(Protocol):

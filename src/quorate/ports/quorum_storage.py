@@ -27,7 +27,7 @@ class Progress(LocalValue, order=True):
     index: int = 0
 
     @property
-    def words(self) -> str:
+    def description(self) -> str:
         """Return the log position as text, for messages."""
         return f"term {self.term}, entry {self.index}"
 

@@ -204,8 +204,8 @@ class Runner:
         if not held:
             self._sockets[resource_id].close()
         if self._own_code is not None and (killed := self._own_code.note_state(active=held)):
-            words = f"the resource type had started {killed} processes without context.processes; they were killed"
-            self.log(resource_id, "warning", words)
+            message = f"the resource type had started {killed} processes without context.processes; they were killed"
+            self.log(resource_id, "warning", message)
 
     async def register_other_changes(self, instance: Instance) -> None:
         """Notify the sentinel that the resource may change its node in ways that only its type can undo."""

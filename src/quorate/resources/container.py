@@ -184,7 +184,7 @@ class Container(SandboxedService):
         secret = await self.context.secret("secret_environment")
         # Pass secrets through Podman's environment, because every user can see its arguments.
         secrets = dict(str(entry).split("=", 1) for entry in secret) if isinstance(secret, list) else {}
-        words = (
+        argv = (
             *("podman", "run", "--detach", "--replace", "--name", self._name, "--pull", "never"),
             # With these, the container inherits the resource's limits and writes to the cluster log.
             *("--cgroups", "disabled", "--log-driver", "passthrough", *_own_limits()),
@@ -197,7 +197,7 @@ class Container(SandboxedService):
             *shlex.split(settings.command),
         )
         program = Program(
-            arguments=words,
+            arguments=argv,
             environment=secrets,
             user="",
             allow_new_privileges=settings.allow_new_privileges,
@@ -222,8 +222,8 @@ class Container(SandboxedService):
         if self._sandbox is not None:
             self._left_processes = False
             grace_s = self.read_settings(Settings).stop_grace_s
-            words = ("rm", "--force", "--ignore", "--time", str(grace_s), self._name)
-            step = self._podman(*words, timeout_ms=grace_s * 1000 + CALL_TIMEOUT_MS)
+            argv = ("rm", "--force", "--ignore", "--time", str(grace_s), self._name)
+            step = self._podman(*argv, timeout_ms=grace_s * 1000 + CALL_TIMEOUT_MS)
             try:
                 end = await wait_with_progress(self.context, "waiting for the container to stop", step)
                 problem = end.text if end.exit_code != 0 else ""
@@ -246,10 +246,10 @@ class Container(SandboxedService):
             return False
         raise ResourceFailed(f"the container has exited with the code {end.text}")
 
-    async def _podman(self, *words: str, timeout_ms: int = CALL_TIMEOUT_MS) -> CallEnd:
+    async def _podman(self, *argv: str, timeout_ms: int = CALL_TIMEOUT_MS) -> CallEnd:
         assert self._sandbox is not None
-        proxy = Proxy.of_node().for_programs() if words[0] == "pull" else {}
-        program = Program(arguments=("podman", *words), environment=proxy, user="", uses_cluster=False)
+        proxy = Proxy.of_node().for_programs() if argv[0] == "pull" else {}
+        program = Program(arguments=("podman", *argv), environment=proxy, user="", uses_cluster=False)
         return await self._sandbox.call(program, limit_ms=timeout_ms)
 
 

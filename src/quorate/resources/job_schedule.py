@@ -24,7 +24,7 @@ MAX_ATTEMPTS: Final = 3
 """The maximum number of starts for one scheduled run. A job that crashes its node must not be retried forever."""
 NODE_ZONE: Final = Path("/etc/localtime")
 
-WORDS: Final = {
+MACROS: Final = {
     "@hourly": "0 * * * *",
     "@daily": "0 0 * * *",
     "@midnight": "0 0 * * *",
@@ -115,7 +115,7 @@ def last_time_s(schedule: str, now_s: float) -> float:
 
 
 def _fields(schedule: str) -> str:
-    return WORDS.get(schedule.strip(), schedule)
+    return MACROS.get(schedule.strip(), schedule)
 
 
 def _times(schedule: str, zone: tzinfo, from_s: float, *, reverse: bool = False) -> Iterator[float]:

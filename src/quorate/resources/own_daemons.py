@@ -79,6 +79,6 @@ def _command(process: Process) -> tuple[str, ...]:
     """
     with contextlib.suppress(OSError):
         if INTERPRETER.fullmatch(name := process.executable()) or name in {*WRAPPERS, *TOOLS}:
-            program, *words = process.arguments()
-            return program.rpartition("/")[2].strip(), *filter(None, words)
+            program, *arguments = process.arguments()
+            return program.rpartition("/")[2].strip(), *filter(None, arguments)
     return ()

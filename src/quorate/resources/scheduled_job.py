@@ -183,7 +183,7 @@ class ScheduledJob(ResourceType):
             now_s, closed_s = _now_s(), closed_until_s(history)
             is_behind = now_s < closed_s - BEHIND_S
             if is_behind and not was_behind:
-                self.context.report_failure("embedded", _behind_words(closed_s))
+                self.context.report_failure("embedded", _clock_behind_message(closed_s))
             elif was_behind and not is_behind:
                 self.context.clear_failure()
             was_behind = is_behind
@@ -264,7 +264,7 @@ class ScheduledJob(ResourceType):
         await asyncio.sleep(RETRY_S)
 
 
-def _behind_words(closed_s: float) -> str:
+def _clock_behind_message(closed_s: float) -> str:
     return (
         f"no run begins before {datetime.fromtimestamp(closed_s, UTC):%Y-%m-%d %H:%M} UTC, because a clock has shown "
         "this time already. Check the clock of this node. If it is right, delete the resource and create it again"

@@ -144,9 +144,9 @@ def _container(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | N
     monitors = dict[int, str]()
     for process in (one for one in candidates if one.name == "conmon"):
         with contextlib.suppress(OSError, ValueError):
-            words = process.arguments()
-            name = words[words.index("-n") + 1]  # that of a clone instance ends with a number
-            if re.fullmatch(f"{re.escape(key.place)}(-[0-9]+)?", name) and "--exec-process-spec" not in words:
+            argv = process.arguments()
+            name = argv[argv.index("-n") + 1]  # that of a clone instance ends with a number
+            if re.fullmatch(f"{re.escape(key.place)}(-[0-9]+)?", name) and "--exec-process-spec" not in argv:
                 monitors[process.pid] = name
     children = (one for one in map(read_process, process_ids() if monitors else ()) if one and one.parent in monitors)
     found = tuple(one for one in children if one.name != "podman" and not one.is_dying)  # podman only cleans up

@@ -47,15 +47,15 @@ def find_stray(
         return None
     with contextlib.ExitStack() as unless_returned:
         unless_returned.callback(found.close)
-        words = _command_line(pid)
-        runs = _runs(pid, words, arguments)
+        argv = _command_line(pid)
+        runs = _runs(pid, argv, arguments)
         own = user in {"", "root"} or _belongs_to(pid, user)
         if runs and own and _is_outside(pid) and _names_same_files(pid, arguments, working_directory):
             unless_returned.pop_all()
             return found
-        if runs or _may_run(pid, words, arguments[0]):
-            command = shlex.join(words)  # truncating it could leave part of a secret unmasked
-            shown = printable_text(command if len(command) <= MAX_COMMAND_CHARACTERS else f"{words[0]} …")
+        if runs or _may_run(pid, argv, arguments[0]):
+            command = shlex.join(argv)  # truncating it could leave part of a secret unmasked
+            shown = printable_text(command if len(command) <= MAX_COMMAND_CHARACTERS else f"{argv[0]} …")
             raise CannotComeOnlineHere(
                 f"{pid_file} names process {pid} ({shown}). It may be this program, but the cluster did not "
                 f"start it. If it is this program, stop it: kill {pid}. If not, remove the file: rm "
@@ -80,7 +80,7 @@ def _command_line(pid: int) -> list[str]:
         return [""]
 
 
-def _runs(pid: int, words: list[str], arguments: Sequence[str]) -> bool:
+def _runs(pid: int, argv: list[str], arguments: Sequence[str]) -> bool:
     """Return True if the process has exactly this command line.
 
     A script's name can follow its interpreter and one interpreter option. An editor that has opened the script has such
@@ -88,11 +88,11 @@ def _runs(pid: int, words: list[str], arguments: Sequence[str]) -> bool:
     """
     program, *rest = arguments
     program_path = shutil.which(program) or program
-    if words[1:] == rest and _name(words[0]) == _name(program):
-        return words[0] == program or _is_same(f"/proc/{pid}/exe", program_path)
-    if not any(words[at] in {program, program_path} and words[at + 1 :] == rest for at in (1, 2) if at < len(words)):
+    if argv[1:] == rest and _name(argv[0]) == _name(program):
+        return argv[0] == program or _is_same(f"/proc/{pid}/exe", program_path)
+    if not any(argv[at] in {program, program_path} and argv[at + 1 :] == rest for at in (1, 2) if at < len(argv)):
         return False
-    return bool(INTERPRETER.fullmatch(_name(words[0]))) or _was_started_as(pid, _name(program))
+    return bool(INTERPRETER.fullmatch(_name(argv[0]))) or _was_started_as(pid, _name(program))
 
 
 def _was_started_as(pid: int, name: str) -> bool:
@@ -114,16 +114,16 @@ def _names_same_files(pid: int, arguments: Sequence[str], working_directory: str
     return not any(os.path.exists(f"{directory}/{word}") for word in arguments if word[:1] not in {"/", "-", ""})  # noqa: PTH110
 
 
-def _may_run(pid: int, words: list[str], program: str) -> bool:
+def _may_run(pid: int, argv: list[str], program: str) -> bool:
     """Return True if the process may be the same program with other arguments or a changed title.
 
     Quorate's own processes do not count, and neither do processes in containers. A program that a resource host started
     has its own PID namespace, and writes its small PID from there into the PID file. Outside that namespace, such PIDs
     often belong to Quorate or to containers.
     """
-    if any(OWN_MODULES in word for word in words) or not _is_outside(pid):
+    if any(OWN_MODULES in word for word in argv) or not _is_outside(pid):
         return False
-    return _name(program) in map(_name, words[:3]) or _is_same(f"/proc/{pid}/exe", shutil.which(program) or program)
+    return _name(program) in map(_name, argv[:3]) or _is_same(f"/proc/{pid}/exe", shutil.which(program) or program)
 
 
 def _is_outside(pid: int) -> bool:

@@ -276,14 +276,14 @@ class VirtualMachine(ResourceType):
         end = await self._virsh("metadata", domain, *MARK)
         return end.output if end.exit_code == 0 else ""
 
-    async def _require(self, *words: str, timeout_ms: int = CALL_TIMEOUT_MS) -> None:
+    async def _require(self, *args: str, timeout_ms: int = CALL_TIMEOUT_MS) -> None:
         """Run a virsh command. Raise ResourceFailed if it fails."""
-        end = await self._virsh(*words, timeout_ms=timeout_ms)
+        end = await self._virsh(*args, timeout_ms=timeout_ms)
         if end.exit_code != 0:
-            raise ResourceFailed(f"virsh {words[0]}: {end.text}")
+            raise ResourceFailed(f"virsh {args[0]}: {end.text}")
 
-    async def _virsh(self, *words: str, timeout_ms: int = CALL_TIMEOUT_MS) -> CallEnd:
-        arguments = ("virsh", "--connect", "qemu:///system", *words)
+    async def _virsh(self, *args: str, timeout_ms: int = CALL_TIMEOUT_MS) -> CallEnd:
+        arguments = ("virsh", "--connect", "qemu:///system", *args)
         program = Program(arguments=arguments, environment={"LC_ALL": "C"}, user="", uses_cluster=False)
         try:
             return await call_alone(self.context, program, timeout_ms)

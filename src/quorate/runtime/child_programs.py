@@ -39,7 +39,7 @@ class Ended:
     status: int | None
     output: bytes
     errors: bytes
-    words: str
+    summary: str
     """A human-readable summary, such as "ended with status 1" or "did not end within 5 s"."""
 
 
@@ -47,7 +47,7 @@ class Ended:
 class ChildProgram:
     """A subprocess to run in its own session. Its process group is killed afterwards, and on cancellation."""
 
-    words: Sequence[str]
+    argv: Sequence[str]
     _: KW_ONLY
     timeout_s: float
     max_bytes: int = MAX_BYTES
@@ -123,9 +123,9 @@ class _Run:
         self._program, self._limit = program, ""
         self.events = owned.enter_context(select.epoll())
         if prefix := launch_prefix(program.user, is_urgent=program.is_urgent):
-            _check_executable(program.words[0], program.environment)
+            _check_executable(program.argv[0], program.environment)
         self._process = process = subprocess.Popen(
-            (*prefix, *program.words), env=program.environment, cwd=program.directory, pass_fds=program.descriptors,
+            (*prefix, *program.argv), env=program.environment, cwd=program.directory, pass_fds=program.descriptors,
             stdin=subprocess.PIPE if program.input else subprocess.DEVNULL,
             stdout=subprocess.PIPE, stderr=_ERRORS[program.errors], bufsize=0,
             start_new_session=True,
@@ -206,7 +206,7 @@ class _Run:
 
 
 async def start_owned(
-    words: Sequence[str],
+    argv: Sequence[str],
     environment: Mapping[str, str],
     *,
     output: IO[bytes] | None = None,
@@ -222,7 +222,7 @@ async def start_owned(
 
     streams = subprocess.PIPE if line_bytes else output
     return await asyncio.create_subprocess_exec(
-        "setpriv", "--pdeathsig", "KILL", "--", *words, env=environment,
+        "setpriv", "--pdeathsig", "KILL", "--", *argv, env=environment,
         stdin=subprocess.PIPE if line_bytes else subprocess.DEVNULL, stdout=streams, stderr=streams,
         pass_fds=descriptors, limit=line_bytes or 1, start_new_session=line_bytes > 0,
     )  # fmt: skip

@@ -95,15 +95,15 @@ def launch_prefix(account: pwd.struct_passwd | None, *, is_urgent: bool) -> tupl
     Python code between fork and exec can deadlock in a threaded process. And a move by the parent comes too late for
     the program's first children.
     """
-    words: tuple[str, ...] = ()
+    prefix: tuple[str, ...] = ()
     nice = 0 if is_urgent else max(0, -os.getpriority(os.PRIO_PROCESS, 0))
     cgroup = "" if is_urgent else os.environ.get(TOOLS_CGROUP, "")
     if nice or cgroup:
-        words += shell_command(_LEAVE_NODE, cgroup)
+        prefix += shell_command(_LEAVE_NODE, cgroup)
     if account is not None and os.geteuid() == 0:
-        words += ("setpriv", f"--reuid={account.pw_uid}", f"--regid={account.pw_gid}", "--clear-groups", "--")
+        prefix += ("setpriv", f"--reuid={account.pw_uid}", f"--regid={account.pw_gid}", "--clear-groups", "--")
     # nice comes last: setpriv has root's capabilities until its exec, so it could run a file that the user may not.
-    return (*words, "nice", "-n", str(nice), "--") if words else ()
+    return (*prefix, "nice", "-n", str(nice), "--") if prefix else ()
 
 
 def raise_priority(process: int | None = None) -> None:

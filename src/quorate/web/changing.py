@@ -145,8 +145,8 @@ class Changing:
 
     async def delete_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Preview or delete an alert receiver."""
-        words, path = ("alert", "delete"), ("alert-receivers",)
-        return await self._end(request, session, form, "Delete receiver {}", "DELETE", path, words, "/alerts")
+        argv, path = ("alert", "delete"), ("alert-receivers",)
+        return await self._end(request, session, form, "Delete receiver {}", "DELETE", path, argv, "/alerts")
 
     async def set_password(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog for adding or changing a user, or apply it."""
@@ -159,8 +159,8 @@ class Changing:
 
     async def revoke_user(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Preview or revoke a user's access."""
-        path, words = ("users", "revoke"), ("user", "revoke")
-        return await self._end(request, session, form, "Revoke the access of {}", "POST", path, words, "/users")
+        path, argv = ("users", "revoke"), ("user", "revoke")
+        return await self._end(request, session, form, "Revoke the access of {}", "POST", path, argv, "/users")
 
     async def set_device(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog for adding or changing a fence device, or apply it."""
@@ -171,10 +171,8 @@ class Changing:
 
     async def delete_device(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Preview or delete a fence device."""
-        words = ("fence", "delete")
-        return await self._end(
-            request, session, form, "Delete fence device {}", "DELETE", ("fence",), words, "/fencing"
-        )
+        argv = ("fence", "delete")
+        return await self._end(request, session, form, "Delete fence device {}", "DELETE", ("fence",), argv, "/fencing")
 
     async def act_on_cluster(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Preview or run an action on the whole cluster."""

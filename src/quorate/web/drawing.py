@@ -12,20 +12,20 @@ ROW_PX: Final = 52
 LANE_PX: Final = 18
 
 
-def _spoken(words: str) -> Markup:
+def _spoken(label: str) -> Markup:
     """Return ARIA attributes: the label of a drawing, or `aria-hidden` if it has none."""
-    return Markup('role="img" aria-label="{}"').format(words) if words else Markup('aria-hidden="true"')
+    return Markup('role="img" aria-label="{}"').format(label) if label else Markup('aria-hidden="true"')
 
 
-def mark(name: str, words: str = "") -> Markup:
-    """Return the icon for a state. `words` is its accessible label, if no text is next to it."""
-    return Markup('<svg class="m m-{}" {}><use href="#m-{}"/></svg>').format(name, _spoken(words), name)
+def mark(name: str, label: str = "") -> Markup:
+    """Return the icon for a state. `label` is its accessible label, if no text is next to it."""
+    return Markup('<svg class="m m-{}" {}><use href="#m-{}"/></svg>').format(name, _spoken(label), name)
 
 
-def seat(name: str, words: str = "") -> Markup:
-    """Return the icon for a node's role for a group. `words` is its accessible label."""
+def seat(name: str, label: str = "") -> Markup:
+    """Return the icon for a node's role for a group. `label` is its accessible label."""
     quiet = " quietly" if name in {"could", "never"} else ""
-    return Markup('<svg class="seat{}" {}><use href="#m-{}"/></svg>').format(quiet, _spoken(words), name)
+    return Markup('<svg class="seat{}" {}><use href="#m-{}"/></svg>').format(quiet, _spoken(label), name)
 
 
 def icon(name: str) -> Markup:
@@ -33,7 +33,7 @@ def icon(name: str) -> Markup:
     return Markup('<svg class="i" aria-hidden="true"><use href="#i-{}"/></svg>').format(name)
 
 
-def voters(up: int, total: int, needed: int, words: str = "", *, radius: float = 3.5, gap: float = 3) -> Markup:
+def voters(up: int, total: int, needed: int, label: str = "", *, radius: float = 3.5, gap: float = 3) -> Markup:
     """Return one dot per voter, with a line at the majority. Voters that are up come first.
 
     Filled dots to the right of the line are voters that the cluster can still lose.
@@ -51,7 +51,7 @@ def voters(up: int, total: int, needed: int, words: str = "", *, radius: float =
         x += step
     width, short = x - step + radius + 0.75, " short" if up < needed else ""
     return Markup('<svg class="voters{}" width="{:g}" height="{:g}" viewBox="0 0 {:g} {:g}" {}>{}</svg>').format(
-        short, width, height, width, height, _spoken(words), parts
+        short, width, height, width, height, _spoken(label), parts
     )
 
 

@@ -11,7 +11,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world, node_spec
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.nodes.rebuild_member import _problems, node_rebuilt, rebuild_member
 from quorate.control.queries.status import cluster_status
-from quorate.core.quorum.member_health import port_words
+from quorate.core.quorum.member_health import port_in_use_message
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
@@ -58,7 +58,7 @@ async def test_status_names_the_program_that_uses_the_port_of_a_database_member(
     for node in (1, 2):
         await world.put((f"{keys.SPEC_NODE}{node}", replace(node_spec(node), votes=1)))
     await world.put((f"{keys.SPEC_NODE}3", replace(node_spec(3), votes=0, vote_pending=True)))
-    await report_member(world, 3, fails=True, port=7402, detail=port_words(7402, "etcd (process 12)"))
+    await report_member(world, 3, fails=True, port=7402, detail=port_in_use_message(7402, "etcd (process 12)"))
     reported = {problem.code: problem for problem in cluster_status(world).problems}
     fails = reported["store_port_taken"]
     assert "another program uses TCP port 7402: etcd (process 12)" in fails.what

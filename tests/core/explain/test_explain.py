@@ -6,14 +6,14 @@ from in_memory.small_views import Cluster
 
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.group import Explanation, explain_group
-from quorate.core.reasons import in_words
+from quorate.core.reasons import format_reason
 from quorate.model.resources.workload import Move, Reason
 
 START = "start node n3 on its machine: systemctl start quorate"
 
 
 def test_unknown_reason_code_of_a_newer_version_is_shown_unchanged() -> None:
-    assert in_words(Cluster().view, Reason(code="moon_phase", node=2, detail="full")) == "moon_phase n2  full"
+    assert format_reason(Cluster().view, Reason(code="moon_phase", node=2, detail="full")) == "moon_phase n2  full"
 
 
 def explained(cluster: Cluster, group: str = "g") -> Explanation:

@@ -27,7 +27,7 @@ from quorate.core.forecast.simulate import predict
 from quorate.core.group_run.probation import on_probation
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import in_words
+from quorate.core.reasons import format_reason
 from quorate.core.replication.adoption import Adopt
 from quorate.core.replication.durability import InForce, UseSetting
 from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, ReplicaState, Seal
@@ -280,7 +280,7 @@ def test_accepted_loss_is_refused_until_the_previous_primary_has_certainly_ended
     cluster.run()
     made = cluster.view.assignments["g"].record
     assert (made.owner, made.phase) == (2, "run")
-    words = [in_words(cluster.view, reason) for reason in made.reasons]
+    words = [format_reason(cluster.view, reason) for reason in made.reasons]
     assert "ann accepted the loss of changes that only missing replicas have: burnt down" in words
 
 
@@ -659,7 +659,7 @@ def predicted_move(cluster: ReplicatedCluster) -> tuple[int, list[str]]:
     """Return where the group would go if n1 were lost, and what its clients would wait for."""
     time = decision_time_at(cluster.view, cluster.wall_s(), {}, {})
     move = loss_of(cluster.view, {1}, time, needs_majority=False).prediction.steps[0]
-    return move.target, [in_words(cluster.view, reason) for reason in move.delays]
+    return move.target, [format_reason(cluster.view, reason) for reason in move.delays]
 
 
 @pytest.mark.parametrize(

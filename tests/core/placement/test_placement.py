@@ -12,7 +12,7 @@ from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.group import explain_group
 from quorate.core.placement.choose import Placement, place
 from quorate.core.placement.ranking import Mode
-from quorate.core.reasons import in_words
+from quorate.core.reasons import format_reason
 from quorate.model.messages.reasons import REASONS
 
 
@@ -102,7 +102,7 @@ def test_every_placement_reason_names_its_node_and_has_a_sentence(world: Drawn) 
         assert candidate.reason.node == candidate.node
     for reason in (*placement.against, *(candidate.reason for candidate in placement.candidates)):
         assert reason.code in REASONS
-        assert f"n{reason.node}" in in_words(cluster.view, reason)
+        assert f"n{reason.node}" in format_reason(cluster.view, reason)
 
 
 @given(drawn())

@@ -89,7 +89,7 @@ class MemoryStorageAccess:
             raise ClaimRefused(error("quorum_storage_empty"))
         progress = previous.progress if previous is not None else Progress()
         if progress < newest:
-            raise ClaimRefused(error("quorum_storage_older", found=progress.words, seen=newest.words))
+            raise ClaimRefused(error("quorum_storage_older", found=progress.description, seen=newest.description))
         if (
             previous is not None
             and not storage.yielded

@@ -90,8 +90,8 @@ def _become_init_process(kinds: int, cgroup: str, wake: int, status: int, user: 
         os.dup2(wake, 0)
         status = os.dup2(status, 1)
         os.closerange(3, os.sysconf("SC_OPEN_MAX"))
-        words = [guard_process.CODE, cgroup] if cgroup else [_CODE]
-        os.execve(PERL, [PERL, "-f", "-e", *words], {})  # noqa: S606 - no shell is needed
+        arguments = [guard_process.CODE, cgroup] if cgroup else [_CODE]
+        os.execve(PERL, [PERL, "-f", "-e", *arguments], {})  # noqa: S606 - no shell is needed
     except OSError as problem:
         os.write(status, f"{_explain(problem, user)}\n".encode())
     finally:

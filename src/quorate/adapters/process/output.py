@@ -93,11 +93,11 @@ class Output:
         """Report in the cluster log how many bytes of output were dropped."""
         if not self._dropped_bytes:
             return
-        words = (
+        message = (
             f"\n[{self._dropped_bytes} bytes of output were lost: too fast for the cluster log; set `log` to a file]\n"
         )
         with contextlib.suppress(OSError):  # the host is busy: report the loss later
-            os.write(self._pipe, words.encode())
+            os.write(self._pipe, message.encode())
             self._dropped_bytes = 0
 
     def close(self) -> None:

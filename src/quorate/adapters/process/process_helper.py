@@ -57,9 +57,9 @@ class Helper:
         self._control.setblocking(False)
         with helper_end:
             helper_end.set_inheritable(True)
-            words = [sys.executable, "-I", "-S", "-c", _HELPER_CODE, _SOURCE_ROOT]
-            words += [str(helper_end.fileno()), str(os.getpid()), self._lease]
-            self.pid = os.posix_spawn(sys.executable, words, quorate_environment(), setsigmask=())  # noqa: TID251 - the sandbox helper
+            argv = [sys.executable, "-I", "-S", "-c", _HELPER_CODE, _SOURCE_ROOT]
+            argv += [str(helper_end.fileno()), str(os.getpid()), self._lease]
+            self.pid = os.posix_spawn(sys.executable, argv, quorate_environment(), setsigmask=())  # noqa: TID251 - the sandbox helper
         self._handle = os.pidfd_open(self.pid)
         self._started_s = self._loop.time()
         self._loop.add_reader(self._handle, self._ended)

@@ -226,7 +226,7 @@ class BlockDevice:
             raise ClaimRefused(error("quorum_storage_empty"))
         last_progress = read[0].progress if read is not None else Progress()
         if last_progress < newest:
-            raise ClaimRefused(error("quorum_storage_older", found=last_progress.words, seen=newest.words))
+            raise ClaimRefused(error("quorum_storage_older", found=last_progress.description, seen=newest.description))
         claim = Claim(cluster, key.node, f"{key.start:x}", key.renewal, last_progress)
         self.medium.write_progress(claim_block.encode(claim, yielded=False))
         return claim

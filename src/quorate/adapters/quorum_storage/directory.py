@@ -169,7 +169,9 @@ class Directory:
             return error("quorum_storage_foreign", where=str(self.path), cluster=previous.cluster)
         last_progress = previous.progress if previous is not None else Progress()
         if last_progress < newest:
-            return error("quorum_storage_older", where=str(self.path), found=last_progress.words, seen=newest.words)
+            return error(
+                "quorum_storage_older", where=str(self.path), found=last_progress.description, seen=newest.description
+            )
         return None
 
     def read_claim(self) -> tuple[Claim, bool] | None:

@@ -117,13 +117,13 @@ class Bucket:
         except BucketLost:
             raise
         except Exception as problem:
-            words = f"{self._bucket_text}: {_describe_error(problem)}"
-            if _ROLE_ADDRESS.search(words):
-                words = f"no credentials are configured, and this machine has no cloud role: {words}"
+            description = f"{self._bucket_text}: {_describe_error(problem)}"
+            if _ROLE_ADDRESS.search(description):
+                description = f"no credentials are configured, and this machine has no cloud role: {description}"
             elif type(problem).__name__ not in _DENIED:
-                raise BucketLost(words) from problem
+                raise BucketLost(description) from problem
             self._opened = None
-            raise BucketDenied(words) from problem
+            raise BucketDenied(description) from problem
 
     def _get(self, opened: Opened, name: str) -> StoredObject | None:
         import obstore
@@ -198,5 +198,5 @@ def _describe_error(problem: Exception) -> str:
     text = str(problem).partition("\n\nDebug source")[0]
     message, _, document = text.partition("<?xml")
     details = _ERROR_DETAILS.search(document)
-    words = f"{message}{details.group(1)} ({(details.group(2) or '').strip()})" if details else message
-    return _QUERY.sub("?…", " ".join(words.split()))[:_MAX_ERROR_CHARACTERS]
+    description = f"{message}{details.group(1)} ({(details.group(2) or '').strip()})" if details else message
+    return _QUERY.sub("?…", " ".join(description.split()))[:_MAX_ERROR_CHARACTERS]

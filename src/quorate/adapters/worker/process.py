@@ -111,10 +111,10 @@ class WorkerProcess:
     async def _keep_process(self, descriptor: int) -> Problem:
         """Run the process until this task is cancelled. If it exits earlier, return the reason."""
         numbers = map(str, (descriptor, self._limits.nice, self._limits.memory_mib << 20))
-        words = ("setpriv", "--pdeathsig", "KILL", "--", *python_module(program.__name__, self._name, *numbers))
+        argv = ("setpriv", "--pdeathsig", "KILL", "--", *python_module(program.__name__, self._name, *numbers))
         try:
             ended = await ChildProgram(
-                words, timeout_s=math.inf, environment=quorate_environment(), descriptors=(descriptor,)
+                argv, timeout_s=math.inf, environment=quorate_environment(), descriptors=(descriptor,)
             ).run()
         except OSError as problem:
             return error("worker_failed", problem=f"did not start: {problem.strerror}")
@@ -122,4 +122,4 @@ class WorkerProcess:
             return error("worker_limit", limit=f"{self._limits.memory_mib} MiB of memory")
         if ended.errors:
             log.warning("worker %s: %s", self._name, ended.errors[-2000:].decode(errors="replace"))
-        return error("worker_failed", problem=ended.words)
+        return error("worker_failed", problem=ended.summary)

@@ -29,7 +29,7 @@ class Tag(NamedTuple):
 
     name: str
     description: str
-    words: frozenset[str]
+    segments: frozenset[str]
 
 
 def _tag(name: str, description: str, *more: str) -> Tag:
@@ -63,7 +63,7 @@ TAGS: Final = (
 def tag_of(path: str) -> str:
     """Return the name of the tag for a path."""
     word = path.split("/")[2]
-    return next(tag.name for tag in TAGS if word in tag.words)
+    return next(tag.name for tag in TAGS if word in tag.segments)
 
 
 class ErrorResponse(NamedTuple):

@@ -13,7 +13,7 @@ from quorate.certificates import Certificate, read_certificate
 from quorate.control.cluster.properties import cluster_record
 from quorate.control.cluster.replace_keys import keys_settled, newest_key_number
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
-from quorate.control.execution.read_context import ReadContext, as_of, utc_text, utc_words
+from quorate.control.execution.read_context import ReadContext, as_of, format_utc, utc_text
 from quorate.core.cluster_view import ClusterView
 from quorate.core.core_group import cluster_addresses, cluster_dns_names
 from quorate.model import keys
@@ -86,10 +86,10 @@ def use_given_certificate(
         view, request.certificate, request.key, change_context.secret_keys, change_context.audit_id, from_site=True
     )
     if made.expires_s <= change_context.at_s:
-        raise Refused([error("site_certificate_expired", where="certificate", at=utc_words(made.expires_s))])
+        raise Refused([error("site_certificate_expired", where="certificate", at=format_utc(made.expires_s))])
     valid_from_s = _without_issuers(request.certificate).begins_at.timestamp()
     if valid_from_s > change_context.at_s:
-        raise Refused([error("site_certificate_too_new", where="certificate", at=utc_words(valid_from_s))])
+        raise Refused([error("site_certificate_too_new", where="certificate", at=format_utc(valid_from_s))])
     change = Change(
         (guard(keys.CLUSTER_CERTIFICATE, known),),
         (put(keys.CLUSTER_CERTIFICATE, made),),
@@ -134,7 +134,7 @@ def _site_problems(view: ClusterView, current: ClusterCertificate, now_s: float)
     if current.keys_number < newest_key_number(view):
         found.append(warning("site_certificate_known", where="certificate"))
     if current.expires_s - now_s < RENEW_S:
-        found.append(warning("site_certificate_expires", where="certificate", at=utc_words(current.expires_s)))
+        found.append(warning("site_certificate_expires", where="certificate", at=format_utc(current.expires_s)))
     content = _without_issuers(current.certificate)
     if missing := [name for name in certificate_names(view) if not content.is_valid_for(name)]:
         found.append(warning("site_certificate_names", where="certificate", names=", ".join(missing)))

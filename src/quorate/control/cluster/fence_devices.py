@@ -301,4 +301,4 @@ def _plug_check(view: ClusterView, node: int, result: AgentResult) -> FenceCheck
 def _result_text(result: AgentResult, succeeded: str) -> str:
     if result.status == 0:
         return succeeded
-    return result.words or f"exit status {result.status}"
+    return result.detail or f"exit status {result.status}"

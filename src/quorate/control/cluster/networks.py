@@ -88,7 +88,7 @@ def change_interface(
     descriptions = dict(network.interface_descriptions)
     if "description" in values:
         descriptions[interface.node] = str(values["description"])
-    wanted = replace(network, interface_descriptions={node: words for node, words in descriptions.items() if words})
+    wanted = replace(network, interface_descriptions={node: text for node, text in descriptions.items() if text})
     if wanted == network:
         return no_change(ChangeResult(id=network.id, name=name, changed=False))
     change = Change(

@@ -22,7 +22,7 @@ from quorate.control.execution.change import (
     with_audit_record,
 )
 from quorate.control.execution.names import name_problems, unknown_input, unknown_name
-from quorate.control.execution.read_context import ReadContext, api_addresses, utc_text, utc_words
+from quorate.control.execution.read_context import ReadContext, api_addresses, format_utc, utc_text
 from quorate.core.cluster_view import ClusterView
 from quorate.core.core_group import cluster_addresses
 from quorate.model import keys
@@ -194,7 +194,7 @@ def user_problems(view: ClusterView, now_s: float) -> list[Problem]:
     found = []
     for record in records:
         name, role, left_s = record.name, record.role, record.expires_s - now_s
-        at, where = utc_words(record.expires_s), f"user.{name}"
+        at, where = format_utc(record.expires_s), f"user.{name}"
         if left_s < 0 and record is last[name.casefold()]:
             found.append(warning("user_certificate_expired", where=where, user=name, role=role))
         elif 0 <= left_s < _warned_s(record) and record is last_in_role[name.casefold(), role]:

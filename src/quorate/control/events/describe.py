@@ -16,7 +16,7 @@ from quorate.control.execution.group_state import last_report
 from quorate.core.cluster_view import ClusterView
 from quorate.core.incidents.planned_moves import moves_sentence
 from quorate.core.membership.quarantine import failures_of, quarantine
-from quorate.core.reasons import cause_sentence, in_words, node_name, proof_sentence
+from quorate.core.reasons import cause_sentence, format_reason, node_name, proof_sentence
 from quorate.model import keys
 from quorate.model.nodes import NodeIntent
 from quorate.model.resources.workload import Assignment, ResourceFlags, ResourceSpec, ResourceStatus, shown_state
@@ -180,8 +180,8 @@ class EventDescriptions:
         """Report the outcome of requested moves."""
         now = {revision: known.record.total for revision, known in view.planned_moves.items()}
         for revision in sorted(revision for revision, total in now.items() if self._moves.get(revision) != total):
-            words = {"summary": moves_sentence(view, view.planned_moves[revision].record)}
-            yield ClusterEvent("moves_ended", "cluster", {"revision": revision, "groups": now[revision]}, words)
+            params = {"summary": moves_sentence(view, view.planned_moves[revision].record)}
+            yield ClusterEvent("moves_ended", "cluster", {"revision": revision, "groups": now[revision]}, params)
         self._moves = now
 
     def _describe_member(self, view: ClusterView, node: int) -> Iterator[ClusterEvent]:
@@ -237,16 +237,16 @@ class EventDescriptions:
         if before is not None and before.number == record.number:
             return
         name = view.groups[group].record.name if group in view.groups else group
-        reasons = tuple(in_words(view, reason) for reason in record.reasons)
+        reasons = tuple(format_reason(view, reason) for reason in record.reasons)
         data: Data = {"owner": record.owner, "number": record.number, "cause": record.cause}
-        words = {"owner": node_name(view, record.owner), "cause": cause_sentence(record.cause)}
+        params = {"owner": node_name(view, record.owner), "cause": cause_sentence(record.cause)}
         if record.is_moving and before is not None and before.is_moving:
             return
         if record.is_moving:
-            words["to"] = node_name(view, record.to)
-            yield ClusterEvent("group_leaving", name, {**data, "to": record.to}, words, reasons)
+            params["to"] = node_name(view, record.to)
+            yield ClusterEvent("group_leaving", name, {**data, "to": record.to}, params, reasons)
         else:
-            yield ClusterEvent("group_assigned", name, {**data, "former": record.former}, words, reasons)
+            yield ClusterEvent("group_assigned", name, {**data, "former": record.former}, params, reasons)
 
     def _describe_states(self, view: ClusterView, group: str) -> Iterator[ClusterEvent]:
         known = view.assignments.get(group)
@@ -264,12 +264,12 @@ class EventDescriptions:
             if before.state == state.state or status is None or known is None:
                 continue  # the new owner has not reported yet; the event about the assignment says enough
             data: Data = {"state": state.state, "former": before.state, "group": group, "restarts": state.restarts}
-            words = {
+            params = {
                 "state": readable(shown_state(state.state)),
                 "owner": node_name(view, known.record.owner),
                 "detail": f": {state.detail}" if state.detail else "",
             }
-            yield ClusterEvent("resource_state", name, data, words)
+            yield ClusterEvent("resource_state", name, data, params)
 
 
 def _maintenance_ended(name: str, resource: ResourceSpec) -> ClusterEvent:

@@ -64,13 +64,13 @@ class NetworkEvents:
                 continue
             name = interface_name(view, found.network, interface)
             data = {"state": interface.state, "former": previous, "node": interface.node}
-            words = {
+            params = {
                 "network": found.network.name,
                 "nodes": ", ".join(node_title(view, node) for node in interface.unreachable),
             }
             if interface.state == "unreachable" and interface.unreachable:
-                yield ClusterEvent("interface_state.unreachable", name, data, words)
+                yield ClusterEvent("interface_state.unreachable", name, data, params)
             elif interface.adapter is not None and not interface.adapter.has_link:
-                yield ClusterEvent("interface_state.no_link", name, data, words)
+                yield ClusterEvent("interface_state.no_link", name, data, params)
             else:
-                yield ClusterEvent("interface_state", name, data, words)
+                yield ClusterEvent("interface_state", name, data, params)

@@ -16,14 +16,14 @@ class ClusterEvent(NamedTuple):
     """Something that happened in the cluster.
 
     `code` selects a template in the message catalog, `name` is the name of the object, and `data` holds the
-    machine-readable details. The template's placeholders are filled from `name`, `data` and `words`. A value in `words`
+    machine-readable details. The template's placeholders are filled from `name`, `data` and `params`. A value in `params`
     overrides one in `data`, for example to show a node's name instead of its number.
     """
 
     code: str
     name: str
     data: Data = {}
-    words: Mapping[str, str] = {}
+    params: Mapping[str, str] = {}
     reasons: tuple[str, ...] = ()
 
     @property
@@ -34,4 +34,4 @@ class ClusterEvent(NamedTuple):
     @property
     def text(self) -> str:
         """The event's message from the catalog, with its placeholders filled in."""
-        return filled(EVENTS[self.code].text, {**self.data, "name": self.name, **self.words})
+        return filled(EVENTS[self.code].text, {**self.data, "name": self.name, **self.params})

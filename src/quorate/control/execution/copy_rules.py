@@ -60,10 +60,10 @@ def _health_check_problems(view: ClusterView) -> Iterator[Problem]:
     """Yield a problem for each health check with which all instances would probe the one node that has a virtual IP."""
     members = (spec for group in view.copied.values() for spec in view.resources_of.get(group.id, {}).values())
     for spec in (one for one in members if one.health_check):
-        words = set(re.findall(r"\d+(?:\.\d+){3}|(?<=\[)[0-9a-fA-F:]+", spec.health_check))
+        addresses = set(re.findall(r"\d+(?:\.\d+){3}|(?<=\[)[0-9a-fA-F:]+", spec.health_check))
         for other in (known.record for known in view.stored_resources.values()):
             is_single = other.type == "ip_address" and all(group.id != other.group for group in view.copied.values())
-            if is_single and (address := other.properties.get("address")) in words:
+            if is_single and (address := other.properties.get("address")) in addresses:
                 name = view.full_name(spec)
                 yield error("copies_check_one_node", where=f"resource.{name}", resource=name, address=address)
 

@@ -140,7 +140,7 @@ def api_addresses(view: ClusterView) -> tuple[tuple[str, int], ...]:
     return tuple(row[rank] for rank in range(max(map(len, rows), default=0)) for row in rows if rank < len(row))
 
 
-def utc_words(wall_s: float) -> str:
+def format_utc(wall_s: float) -> str:
     """Format a Unix time for use in a sentence, such as 2027-12-21 03:19:55 UTC."""
     return f"{datetime.fromtimestamp(wall_s, UTC):%Y-%m-%d %H:%M:%S} UTC"
 

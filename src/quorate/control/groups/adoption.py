@@ -12,7 +12,7 @@ from quorate.core.fencing.required_proof import missing_proofs_for_loss
 from quorate.core.placement.filters import demands, rule_against
 from quorate.core.placement.replicas import policy_of
 from quorate.core.placement.state import PlacementState, node_obstacle
-from quorate.core.reasons import in_words, node_name
+from quorate.core.reasons import format_reason, node_name
 from quorate.core.replication.adoption import adoption_of, identity, with_adoption
 from quorate.model import keys
 from quorate.model.base import replace
@@ -52,7 +52,7 @@ def adopt_data(
     if node is not None and node.node not in view.authority.up():
         problems.append(error("node_down", where="node", node=node.name))
     elif node is not None and (against := _obstacle(view, spec, node.node, change_context.at_s)) is not None:
-        why = in_words(view, against)
+        why = format_reason(view, against)
         problems.append(error("adoption_on_other_node", where="node", node=node.name, group=group.name, why=why))
     if not _is_stopped(view, group.id):
         problems.append(error("adoption_while_running", where="group", group=group.name))

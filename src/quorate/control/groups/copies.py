@@ -9,7 +9,7 @@ from quorate.core.copies import health_of, is_clone_instance
 from quorate.core.explain.remedies import steps_to_accept_group
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import in_words
+from quorate.core.reasons import format_reason
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec
@@ -29,7 +29,7 @@ def start_instance(view: ClusterView, group: GroupSpec, node: NodeSpec, context:
         return no_change(ChangeResult(id=instance, name=view.group_name(instance), changed=False))
     if instance not in view.groups and (why := placement_violation(view, group, node.node, runs=True)) is not None:
         steps = "; ".join(steps_to_accept_group(PlacementState(view), group, [why])) or "remove this cause first"
-        reason = in_words(view, why)
+        reason = format_reason(view, why)
         raise Refused(
             [error("copy_cannot_start", where="group", group=group.name, node=node.name, reason=reason, steps=steps)]
         )

@@ -92,5 +92,5 @@ def online_dependency_problems(view: ClusterView, spec: ResourceSpec, expression
     ]
     if not missing:
         return []
-    words = format_dependency(tuple(missing), lambda entry: members[entry].name if entry in members else entry)
-    return [error("new_dependency_offline", where="depends_on", resource=view.resource_name(spec), dependency=words)]
+    text = format_dependency(tuple(missing), lambda entry: members[entry].name if entry in members else entry)
+    return [error("new_dependency_offline", where="depends_on", resource=view.resource_name(spec), dependency=text)]

@@ -38,7 +38,7 @@ from quorate.core.fencing.required_proof import missing_proof, missing_proofs_fo
 from quorate.core.placement.choose import choose, placement_violation
 from quorate.core.placement.filters import BY_RULE, INSTANCE_CODES, demands, rule_against
 from quorate.core.placement.state import EMPTYING_REASONS, PlacementState
-from quorate.core.reasons import in_words, node_name
+from quorate.core.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import GROUP, fields_of, read_common
@@ -279,7 +279,7 @@ def owner_problems(view: ClusterView, spec: GroupSpec) -> list[Problem]:
     found = _owner_violation(view, spec, assignment.owner)
     if found is None or found.code in REPORTED_ELSEWHERE:
         return []
-    node, reason = node_name(view, assignment.owner), in_words(view, found)
+    node, reason = node_name(view, assignment.owner), format_reason(view, found)
     return [error("owner_cannot", where="group", group=spec.name, node=node, reason=reason)]
 
 

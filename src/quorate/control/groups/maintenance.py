@@ -11,7 +11,7 @@ from datetime import datetime
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
 from quorate.control.execution.lookup import find_group, find_node
 from quorate.control.groups.writes import change_group_intent, change_node_intent
-from quorate.control.local_time import moment_words
+from quorate.control.local_time import format_moment
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.group_run.resource_maintenance import maintained
@@ -105,9 +105,9 @@ def until_s(request: MaintenanceRequest, change_context: ChangeContext) -> float
     return change_context.at_s + request.for_s if request.for_s else 0.0
 
 
-def since_words(view: ClusterView, wall_s: float, maintenance: Maintenance) -> str:
+def format_since(view: ClusterView, wall_s: float, maintenance: Maintenance) -> str:
     """Format the time at which the maintenance started."""
-    return maintenance.since and moment_words(view, wall_s, datetime.fromisoformat(maintenance.since).timestamp())
+    return maintenance.since and format_moment(view, wall_s, datetime.fromisoformat(maintenance.since).timestamp())
 
 
 def maintenance_problems(view: ClusterView, spec: GroupSpec, wall_s: float) -> list[Problem]:
@@ -121,7 +121,7 @@ def maintenance_problems(view: ClusterView, spec: GroupSpec, wall_s: float) -> l
     if covered is None:
         return []
     kind, one = covered
-    since, author, reason = since_words(view, wall_s, one), one.author, one.reason
+    since, author, reason = format_since(view, wall_s, one), one.author, one.reason
     if kind == "cluster":
         return [error("cluster_in_maintenance", where="group", since=since, author=author, reason=reason)]
     name = spec.name if kind == "group" else node_name(view, owner)
@@ -152,7 +152,7 @@ def maintenance_warnings(view: ClusterView, wall_s: float) -> list[Problem]:
             where=kind,
             kind=kind,
             name=name,
-            since=since_words(view, wall_s, one),
+            since=format_since(view, wall_s, one),
             author=one.author,
             reason=one.reason,
         )
@@ -162,5 +162,5 @@ def maintenance_warnings(view: ClusterView, wall_s: float) -> list[Problem]:
     whole = view.cluster_intent.record.maintenance if view.cluster_intent is not None else None
     if whole is None or whole.has_ended(wall_s):
         return warnings
-    since, author, reason = since_words(view, wall_s, whole), whole.author, whole.reason
+    since, author, reason = format_since(view, wall_s, whole), whole.author, whole.reason
     return [warning("cluster_in_maintenance", where="cluster", since=since, author=author, reason=reason), *warnings]

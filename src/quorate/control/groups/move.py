@@ -22,7 +22,7 @@ from quorate.core.failover.replica_answers import replica_statuses, replicated_r
 from quorate.core.placement.choose import place, placement_violation
 from quorate.core.placement.replicas import primary_runs
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import in_words
+from quorate.core.reasons import format_reason
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.resources.workload import GroupSpec, Move
@@ -53,14 +53,14 @@ def move_group(
             placement_state, spec, target.node
         )
         if found is not None and not request.queue:
-            reason = in_words(view, found)
+            reason = format_reason(view, found)
             problems.append(error("node_cannot_own", where="to", group=spec.name, node=target.name, reason=reason))
     elif not request.queue:
         placement_state = PlacementState(view, change_context.at_s)
         placement = place(placement_state, spec, "move", without=frozenset({assignment.owner}))
         if placement.best is None:
             others = [reason for reason in placement.against if reason.node != assignment.owner]
-            reasons = "; ".join(in_words(view, reason) for reason in others)
+            reasons = "; ".join(format_reason(view, reason) for reason in others)
             steps = "; or ".join(steps_to_accept_group(placement_state, spec, others))
             if not others:
                 problems.append(error("no_other_node", where="group", group=spec.name))

@@ -8,7 +8,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.filters import BY_OTHERS, INSTANCE_CODES
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import in_words
+from quorate.core.reasons import format_reason
 from quorate.model.base import replace
 from quorate.model.nodes import ClusterSpec
 from quorate.model.problems import Problem, error, quoted, similar_name, warning
@@ -62,7 +62,7 @@ def _broken_rule_warnings(placement_state: PlacementState, spec: GroupSpec) -> l
     found = placement_violation(placement_state, spec, known.record.owner)
     if found is None or found.code not in BY_OTHERS - INSTANCE_CODES | {"label_missing"}:
         return []
-    reason = in_words(view, found)
+    reason = format_reason(view, found)
     return [warning("rule_broken", where=f"group.{spec.name}", group=spec.name, reason=reason)]
 
 

@@ -46,7 +46,7 @@ def online_problems(view: ClusterView, resource: ResourceSpec, types: TypeCatalo
                     "required_dependency_missing",
                     where=f"{where}.depends_on",
                     resource=view.resource_name(resource),
-                    needed=_words(required),
+                    needed=_describe_requirement(required),
                 )
             )
     return found
@@ -68,7 +68,7 @@ def _meets(view: ClusterView, provider: str, required: RequiredDependency, types
     )
 
 
-def _words(required: RequiredDependency) -> str:
+def _describe_requirement(required: RequiredDependency) -> str:
     if required.type_names:
         return f"type {' or '.join(required.type_names)}"
     kind = required.resource_class.name.lower() if required.resource_class is not None else "any"
@@ -127,7 +127,7 @@ def deletion_guards(view: ClusterView, resources: Iterable[ResourceSpec]) -> lis
     return [guard(keys.member(node), known) for node, known in sorted(view.authority.members.items())]
 
 
-def required_words(manifest: Manifest) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def required_dependency_names(manifest: Manifest) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Return the types and the classes that resources of this type must depend on."""
     wanted = manifest.required_dependencies
     types = tuple(" or ".join(one.type_names) for one in wanted if one.type_names)

@@ -86,7 +86,7 @@ def not_online_problems(view: ClusterView, spec: ResourceSpec, states: frozenset
     ]
 
 
-def maintenance_words(maintenance: Maintenance) -> str:
+def describe_maintenance(maintenance: Maintenance) -> str:
     """Format who started the maintenance, and why."""
     return f"by {maintenance.author}: {maintenance.reason}"
 

@@ -340,9 +340,9 @@ def _network(view: ClusterView, now: NetworkSpec, wanted: NetworkSpec) -> Iterat
     before, after = now.interface_descriptions, wanted.interface_descriptions
     for network_status in network_statuses(view):
         for interface in network_status.interfaces if network_status.network.id == now.id else ():
-            words = after.get(interface.node, "")
-            if before.get(interface.node, "") != words:
-                described = PropertyChange(properties={"description": words})
+            text = after.get(interface.node, "")
+            if before.get(interface.node, "") != text:
+                described = PropertyChange(properties={"description": text})
                 yield _step(networks.change_interface, interface_name(view, now, interface), described)
 
 

@@ -16,7 +16,7 @@ from quorate.core.fencing.required_proof import groups_that_need_proof
 from quorate.core.membership.eviction_steps import bound_resources, stuck_groups, vote_obstacle
 from quorate.core.placement.choose import place
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import in_words
+from quorate.core.reasons import format_reason
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import Eviction, NodeSpec
@@ -87,7 +87,7 @@ def _group_problems(view: ClusterView, node: NodeSpec, *, force: bool) -> list[P
             spec = view.groups[group].record
             found_against = place(view, spec, "move", without=frozenset({node.node})).against
             against = [reason for reason in found_against if reason.node != node.node]
-            name, reasons = spec.name, "; ".join(in_words(view, reason) for reason in against)
+            name, reasons = spec.name, "; ".join(format_reason(view, reason) for reason in against)
             if force:
                 found.append(warning("group_stays_behind", where=name, group=name, node=node.name, reasons=reasons))
                 continue

@@ -51,4 +51,4 @@ async def _failure_of(context: Context, device: FenceDevice, node: NodeSpec, act
         return str(problem)
     inputs = agent_inputs(device, secrets, node.node, node.name, action)
     result = await context.agents.call(device.agent, inputs, float(device.timeout_s))
-    return "" if result.status == 0 else result.words or f"exit status {result.status}"
+    return "" if result.status == 0 else result.detail or f"exit status {result.status}"

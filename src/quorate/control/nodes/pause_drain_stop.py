@@ -20,7 +20,7 @@ from quorate.core.placement.state import node_obstacle
 from quorate.core.quorum.outlook import keeps_quorum_without, renews_without_store, voters_left_after
 from quorate.core.quorum.vote_of_stopping_node import must_give_up_vote
 from quorate.core.quorum.votes import majority_of
-from quorate.core.reasons import in_words
+from quorate.core.reasons import format_reason
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import NodeIntent, NodeSpec
@@ -89,7 +89,7 @@ def drain_node(
         if target.node == node.node:
             problems.append(error("target_is_drained", where="target", node=node.name))
         elif obstacle is not None:
-            problems.append(error("target_cannot_own", where="target", why=in_words(view, obstacle)))
+            problems.append(error("target_cannot_own", where="target", why=format_reason(view, obstacle)))
     if node is None or problems:
         raise Refused(problems)
     intent = view.node_intent(node.node)

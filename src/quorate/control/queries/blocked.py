@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.read_context import ReadContext
-from quorate.control.local_time import moment_words
+from quorate.control.local_time import format_moment
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.available_proof import lacks_secrets, nodes_without_automatic_proof
 from quorate.core.fencing.required_proof import missing_proof, required_level
@@ -30,7 +30,7 @@ def expulsion_limit_problems(context: ReadContext) -> list[Problem]:
         error(
             "failover_suspended",
             where="cluster",
-            until=moment_words(context.view, context.wall_time_s(), found.until_s) or "an operator resumes it",
+            until=format_moment(context.view, context.wall_time_s(), found.until_s) or "an operator resumes it",
             nodes=counted(found.used, "node"),
             period=f"{found.period_s:.0f}",
             limit=found.limit,
@@ -80,9 +80,9 @@ def leftover_problems(view: ClusterView) -> list[Problem]:
             where=f"resource.{view.resource_name(spec)}",
             resource=view.resource_name(spec),
             node=node_name(view, node),
-            found=words,
+            found=detail,
         )
-        for spec, node, words in found_elsewhere(view)
+        for spec, node, detail in found_elsewhere(view)
     ]
 
 

@@ -102,10 +102,10 @@ class _Responders(LocalValue):
 
 
 def _type_checks(type_name: str, heard: Mapping[str, PreflightResult]) -> dict[str, NodeCheck]:
-    words = f"the resource type {type_name} can be used"
+    sentence = f"the resource type {type_name} can be used"
     return {
         node: NodeCheck(
-            code="type_usable", property="type", words=words, passed=not response.unusable, reason=response.unusable
+            code="type_usable", property="type", words=sentence, passed=not response.unusable, reason=response.unusable
         )
         for node, response in heard.items()
     }
@@ -149,12 +149,12 @@ def _view(results: Mapping[str, NodeCheck], responders: _Responders) -> CheckVie
     )
 
 
-def _negated(words: str, not_on: str, fails_on: str) -> str:
+def _negated(sentence: str, not_on: str, fails_on: str) -> str:
     """Negate the sentence of a check that has failed. It names the nodes in one of two ways."""
     for verb, negated in NEGATIONS.items():
-        if verb in f" {words} ":
-            return f"{f' {words} '.replace(verb, negated, 1).strip()} on {not_on}"
-    return f'the check "{words}" fails on {fails_on}'
+        if verb in f" {sentence} ":
+            return f"{f' {sentence} '.replace(verb, negated, 1).strip()} on {not_on}"
+    return f'the check "{sentence}" fails on {fails_on}'
 
 
 def _places(passed: Sequence[str], failed: Mapping[str, str], responders: _Responders) -> str:

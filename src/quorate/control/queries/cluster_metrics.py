@@ -125,8 +125,8 @@ def _checks(view: ClusterView) -> Metric:
 
 
 def _replica_metrics(view: ClusterView) -> Iterator[Metric]:
-    def family(name: str, words: str, *labels: str) -> GaugeMetricFamily:
-        return GaugeMetricFamily(name, words, labels=("group", *labels))
+    def family(name: str, help_text: str, *labels: str) -> GaugeMetricFamily:
+        return GaugeMetricFamily(name, help_text, labels=("group", *labels))
 
     states = family("quorate_cluster_replica_state", "1 for the state of the replica of a database.", "node", "state")
     sizes = family(

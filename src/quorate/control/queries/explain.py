@@ -103,7 +103,7 @@ def _group_headline(
         return f"{name} does not run, because {cause}.", ()
     if assignment.phase == "stop" and not any(found.resource_steps.values()):
         return f"{name} is moving from {owner} to {node_name(view, assignment.to)}{arrival}.", ()
-    words = {
+    phrase = {
         "online": f"runs on {owner}, but",
         "starting": f"is starting on {owner}:",
         "stopping": f"is stopping on {owner}:",
@@ -113,14 +113,14 @@ def _group_headline(
         "offline": "does not run, because",
     }.get(state, f"{in_state(state)} on {owner}, because")
     if any(state_of_resource(view, spec) == "unable_to_stop" for spec in view.resources_of.get(group, {}).values()):
-        words = f"is stuck on {owner}:"
+        phrase = f"is stuck on {owner}:"
     came = {"hold": "it was put on hold", "run": f"it came to {owner}"}.get(assignment.phase)
     is_told = (
         came
         and assignment.cause not in {"", "created", "copy_begun"}
         and (state != "offline" or assignment.cause != "moved")
     )
-    return f"{name} {words} {cause}.", (f"{came} {found.arrival}",) if is_told else ()
+    return f"{name} {phrase} {cause}.", (f"{came} {found.arrival}",) if is_told else ()
 
 
 def _some(names: Sequence[str], noun: str) -> str:

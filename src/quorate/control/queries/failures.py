@@ -10,12 +10,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, Literal
 
 from quorate.control.execution.group_state import assignment_of, most_active, shown_status
-from quorate.control.groups.resource_maintenance import maintenance_words
-from quorate.control.local_time import decision_time_at, time_words
+from quorate.control.groups.resource_maintenance import describe_maintenance
+from quorate.control.local_time import decision_time_at, format_at_time
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.copies import describe_instances
 from quorate.core.explain.group import explain_group
-from quorate.core.explain.health_check import check_warnings, check_words
+from quorate.core.explain.health_check import check_state_text, check_warnings
 from quorate.core.explain.person_needed import steps_to_end_wait
 from quorate.core.failover.first_data import CREATING
 from quorate.core.fencing.required_proof import missing_proof
@@ -73,7 +73,7 @@ def sum_of_failures(counts: Iterable[FailureCounts]) -> FailureCounts:
 
 def resource_flags(view: ClusterView, resource: ResourceSpec) -> dict[str, str]:
     """Return the flags of a resource, each with its explanation. An explanation can be empty."""
-    return {flag: words for flag, words in _flags(view, resource)}  # noqa: C416 - dict() would not be one of str
+    return {flag: detail for flag, detail in _flags(view, resource)}  # noqa: C416 - dict() would not be one of str
 
 
 def _flags(view: ClusterView, resource: ResourceSpec) -> Iterator[tuple[Flag, str]]:
@@ -83,7 +83,7 @@ def _flags(view: ClusterView, resource: ResourceSpec) -> Iterator[tuple[Flag, st
         yield "locked", status.flags.locked
     if status.flags.maintained:
         maintenance_record = view.intent(resource.group).resource_maintenance.get(resource.id)
-        yield "in_maintenance", maintenance_words(maintenance_record) if maintenance_record is not None else ""
+        yield "in_maintenance", describe_maintenance(maintenance_record) if maintenance_record is not None else ""
     if status.flags.found:
         yield "was_running", status.flags.found
     if status.flags.embedded:
@@ -155,7 +155,7 @@ def _restart_warnings(
             resource=view.resource_name(resource),
             times=times(status.restarts_made),
             node=node_name(view, assignment.owner),
-            at=time_words(view, wall_s, status.failed_at_s),
+            at=format_at_time(view, wall_s, status.failed_at_s),
             detail=status.last_failure or "no details",
         )
     ]
@@ -200,10 +200,10 @@ def _outage(view: ClusterView, group: GroupView, wall_s: float, *, explains: boo
     statuses = [shown_status(view, spec) for spec in view.resources_of[group.id].values()]
     failed, on = [one for one in statuses if one.state in FAILED_STATES], f" on {group.owner}"
     if failed and all(one.restart_at_s for one in failed):
-        at = time_words(view, wall_s, max(one.restart_at_s for one in failed))
+        at = format_at_time(view, wall_s, max(one.restart_at_s for one in failed))
         return [error("group_waits_for_restart", where=where, group=group.name, on=on, at=at, why=why)]
     retry_at_s = min((one.retry_at_s for one in failed if one.retry_at_s), default=0.0)
-    retry = f"the cluster tries again{time_words(view, wall_s, retry_at_s)}; " if retry_at_s else ""
+    retry = f"the cluster tries again{format_at_time(view, wall_s, retry_at_s)}; " if retry_at_s else ""
     return [error("group_failed", where=where, group=group.name, on=on, why=why, retry=retry)]
 
 
@@ -228,7 +228,7 @@ def _reported_cause(view: ClusterView, group: str) -> str:
         if status.state == "unable_to_stop":
             return f"resource {spec.name} does not stop"
         if status.awaits_check:
-            return f"the health check of resource {spec.name} {check_words(spec, status)}"
+            return f"the health check of resource {spec.name} {check_state_text(spec, status)}"
         if status.state == "starting" and status.detail == CREATING:
             return f"resource {spec.name}: {CREATING}"
         if status.state == "starting" and (status.restarts or status.retries) and status.last_failure:

@@ -17,7 +17,7 @@ from quorate.core.fault_domains import fault_domains, nodes_inside
 from quorate.core.forecast.losses import Loss, loss_of
 from quorate.core.forecast.simulate import ForecastStep, Prediction, Unserved, predict, usual_course
 from quorate.core.group_run.durations import interruption_ms, last_durations
-from quorate.core.reasons import cause_sentence, in_words, node_name
+from quorate.core.reasons import cause_sentence, format_reason, node_name
 from quorate.model.base import replace
 from quorate.model.fault_domains import KINDS
 from quorate.model.problems import Problem, Refused, error
@@ -99,10 +99,10 @@ def sites_of(view: ClusterView) -> dict[str, frozenset[int]]:
 
     Site names are case-insensitive. If nodes spell one differently, the node with the lowest number wins.
     """
-    words: dict[str, str] = {}
+    spellings: dict[str, str] = {}
     found: dict[str, frozenset[int]] = {}
     for node, known in sorted(view.nodes.items()):
-        word = words.setdefault(known.record.site.casefold(), known.record.site)
+        word = spellings.setdefault(known.record.site.casefold(), known.record.site)
         found[word] = found.get(word, frozenset()) | {node}
     return found
 
@@ -193,13 +193,13 @@ def _preview_with_names(
             target=node(step.target),
             why=(
                 *((cause_sentence(step.cause),) if step.cause and step.what != "stay" else ()),
-                *(in_words(changed_view, reason) for reason in step.reasons),
+                *(format_reason(changed_view, reason) for reason in step.reasons),
             ),
             reason_data=data(step.reasons),
             resources=tuple(resource(one) for one in step.resources),
             anyway=step.anyway,
             away_ms=0 if step.delays else away_ms.get(number, 0),
-            delays=tuple(in_words(changed_view, reason) for reason in step.delays),
+            delays=tuple(format_reason(changed_view, reason) for reason in step.delays),
         )
         for number, step in enumerate(found.steps)
     )
@@ -209,7 +209,7 @@ def _preview_with_names(
             UnservedView(
                 group=group(one.group),
                 node=node(one.node),
-                why=tuple(in_words(changed_view, reason) for reason in one.waits),
+                why=tuple(format_reason(changed_view, reason) for reason in one.waits),
                 reason_data=data(one.waits),
                 before=one.before,
             )

@@ -31,7 +31,7 @@ from quorate.control.queries.settings import view_settings
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.copies import describe_instances
-from quorate.core.explain.health_check import check_words
+from quorate.core.explain.health_check import check_state_text
 from quorate.core.explain.replicas import describe_replicas
 from quorate.core.failover.limit import counted_failovers
 from quorate.core.fencing.required_proof import required_level
@@ -39,7 +39,7 @@ from quorate.core.membership.admission_rules import is_needed
 from quorate.core.membership.quarantine import failures_of, quarantine
 from quorate.core.membership.versions import software_of
 from quorate.core.network.blocked_heartbeats import possibly_down
-from quorate.core.reasons import cause_sentence, in_words, node_name
+from quorate.core.reasons import cause_sentence, format_reason, node_name
 from quorate.model.base import replace
 from quorate.model.common_properties import GROUP_PROPERTIES, NODE_PROPERTIES, RESOURCE_PROPERTIES, values_of
 from quorate.model.membership import MemberRecord
@@ -189,7 +189,7 @@ def view_resource(view: ClusterView, spec: ResourceSpec) -> ResourceView:
         desired_state="online" if should_be_online(spec, view.intent(spec.group)) else "offline",
         owner=node_name(view, assignment.owner) if assignment else "",
         detail=status.detail,
-        health_check=check_words(spec, status),
+        health_check=check_state_text(spec, status),
         restarts=status.restarts_made,
         failures=failure_counts(view, spec),
         changed_at=utc_text(status.changed_at_s) if status.changed_at_s else "",
@@ -218,7 +218,7 @@ def view_reasons(view: ClusterView, reasons: Iterable[Reason]) -> tuple[ReasonVi
             node=node_name(view, reason.node) if reason.node else "",
             subject=reason.subject,
             detail=reason.detail,
-            text=in_words(view, reason),
+            text=format_reason(view, reason),
         )
         for reason in reasons
     )

@@ -86,7 +86,7 @@ def _voter(view: ClusterView, voter: int) -> VoterView:
 def _sentences(view: ClusterView) -> tuple[str, ...]:
     now = quorum_status(view)
     forced = () if view.forced is None else (f"{forced_problem(view, view.forced.record).what}.",)
-    return (*forced, *_votes_in_words(view, now))
+    return (*forced, *_describe_votes(view, now))
 
 
 def forced_problem(view: ClusterView, forced: ForcedQuorum) -> Problem:
@@ -95,7 +95,7 @@ def forced_problem(view: ClusterView, forced: ForcedQuorum) -> Problem:
     return warning("quorum_forced", where="quorum", author=forced.author, at=forced.at, node=node, lost=lost)
 
 
-def _votes_in_words(view: ClusterView, now: QuorumStatus) -> tuple[str, ...]:
+def _describe_votes(view: ClusterView, now: QuorumStatus) -> tuple[str, ...]:
     if not now.voters:
         return ("There are no voters yet.",)
     found = [f"Voters that are up: {len(now.up)} of {len(now.voters)}. Needed for a majority: {now.needed}."]
@@ -128,13 +128,13 @@ def _votes_in_words(view: ClusterView, now: QuorumStatus) -> tuple[str, ...]:
         holder = node_name(view, view.quorum_holder())
         found.append(f"Node {holder} controls the quorum storage. If this node is lost, another node takes control.")
     if view.quorum_spec.kind in LIGHT_KINDS:
-        found += _light_in_words(view)
+        found += _describe_light_witness(view)
     if QUORUM_VOTER in now.up and view.quorum_spec.kind == "witness":
         found.append(f"The witness host at {view.quorum_spec.path} votes together with the nodes that reach it.")
     return tuple(found)
 
 
-def _light_in_words(view: ClusterView) -> list[str]:
+def _describe_light_witness(view: ClusterView) -> list[str]:
     spec, trouble = view.quorum_spec, light_witness_problem(view)
     if spec.model != "light_witness":
         return [f"The record of the light witness at {spec.path} is being closed."]

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.control.execution.read_context import TypedReadContext
-from quorate.control.groups.requirements import required_words
+from quorate.control.groups.requirements import required_dependency_names
 from quorate.control.queries import objects as queries
 from quorate.control.queries.object_properties import Effective, object_properties
 from quorate.core.fencing.required_proof import proof_for_resource
@@ -57,7 +57,7 @@ def _of_type(spec: ResourceSpec, manifest: Manifest | None) -> Effective:
 
 
 def _declared(manifest: Manifest) -> dict[str, PropertyValue]:
-    types, classes = required_words(manifest)
+    types, classes = required_dependency_names(manifest)
     return {
         "resource_class": manifest.resource_class.name.casefold(),
         "characteristics": [one.name or "" for one in Characteristic(manifest.characteristics)],

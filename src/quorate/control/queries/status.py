@@ -13,7 +13,7 @@ from quorate.control.execution.read_context import ReadContext, as_of, not_forme
 from quorate.control.groups.checkpoints import checkpoint_problems
 from quorate.control.groups.maintenance import maintenance_warnings
 from quorate.control.groups.placement_warnings import rule_warnings
-from quorate.control.local_time import decision_time_at, moment_words, time_words
+from quorate.control.local_time import decision_time_at, format_at_time, format_moment
 from quorate.control.nodes.rebuild_member import member_problems
 from quorate.control.nodes.upgrade_node import upgrade_problems
 from quorate.control.queries.blocked import (
@@ -37,7 +37,7 @@ from quorate.control.queries.stale_data import SILENT_S
 from quorate.core.backup_schedule import backup_status_problems
 from quorate.core.cluster_view import ClusterView
 from quorate.core.core_group import cluster_address
-from quorate.core.explain.arrival import departure_words
+from quorate.core.explain.arrival import departure_text
 from quorate.core.explain.commits import waiting_commits
 from quorate.core.explain.remedies import (
     is_admission_refused,
@@ -263,7 +263,7 @@ def _absent_node_problems(view: ClusterView, node: int, wall_s: float) -> list[P
     if runs_without_admission(view, node):
         return [warning("node_outside", where=f"node.{name}", node=name, steps=steps)]
     member = known.record if (known := view.authority.members.get(node)) is not None else None
-    why = f": {departure_words(member, partial(time_words, view, wall_s))}" if member is not None else ""
+    why = f": {departure_text(member, partial(format_at_time, view, wall_s))}" if member is not None else ""
     return [warning("node_not_up", where=f"node.{name}", node=name, why=why, steps=steps)]
 
 
@@ -364,7 +364,7 @@ def _eviction_problems(view: ClusterView, node: int, wall_s: float) -> list[Prob
 def _quarantine_problem(view: ClusterView, node: int, kept_out: Quarantine, wall_s: float) -> Problem:
     name, until, times = (
         node_name(view, node),
-        moment_words(view, wall_s, kept_out.until_s),
+        format_moment(view, wall_s, kept_out.until_s),
         counted(kept_out.failures, "time"),
     )
     where, steps = f"node.{name}", "; ".join(steps_to_bring_node_up(view, node, wall_s))

@@ -89,7 +89,7 @@ def down_since_s(member: MemberRecord) -> float:
     return member.at_s if member.proof == "released" else member.stopped_at_s or member.at_s
 
 
-def departure_words(member: MemberRecord, when: Callable[[float], str]) -> str:
+def departure_text(member: MemberRecord, when: Callable[[float], str]) -> str:
     """Return why a node is down, such as "it failed at 22:07"."""
     return f"it {_LOSSES.get(member.proof, 'failed')}{when(down_since_s(member))}"
 

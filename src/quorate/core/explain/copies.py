@@ -9,7 +9,7 @@ from quorate.core.failover.copies import decide_instances
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.filters import demands, rule_against
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import in_words, node_name
+from quorate.core.reasons import format_reason, node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.copies import instance_id
 from quorate.model.resources.workload import GroupSpec, Reason, ResourceStatus, should_be_online, wants_online
@@ -64,9 +64,9 @@ def describe_instances(view: ClusterView, group: GroupSpec, wall_s: float = 0.0)
             nodes.append(NodeInstance(node, "", f"it is stopped on {node_name(view, node)}", is_missing=False))
         elif (found := placement_violation(state, group, node, runs=True)) is not None:
             is_missing = is_short and is_meant and node not in state.barred and found.code != "copy_starts"
-            nodes.append(NodeInstance(node, "", in_words(view, found), is_missing))
+            nodes.append(NodeInstance(node, "", format_reason(view, found), is_missing))
         else:
-            general = next((in_words(view, one) for one in waits if not one.node), "an instance is about to start")
+            general = next((format_reason(view, one) for one in waits if not one.node), "an instance is about to start")
             why = general if is_short else f"{counted(group.copies, 'other node')} have the instances"
             nodes.append(NodeInstance(node, "", why, is_missing=False))
     return CloneSummary(tuple(working), min(group.copies, possible), tuple(nodes))
@@ -79,9 +79,9 @@ def _is_broken(view: ClusterView, instance: str) -> bool:
     return health == "failed" or any(one.awaits_node_check or (one.awaits_check and one.failures) for one in reports)
 
 
-def withdrawal_words(view: ClusterView, name: str, why: Reason) -> str:
+def withdrawal_text(view: ClusterView, name: str, why: Reason) -> str:
     """Return why an instance keeps a resource offline."""
-    return f"resource {name} is withdrawn: {in_words(view, why)}"
+    return f"resource {name} is withdrawn: {format_reason(view, why)}"
 
 
 def _error_of(report: ResourceStatus) -> str:
@@ -102,9 +102,9 @@ def _trouble(view: ClusterView, group: GroupSpec, instance: str, waits: list[Rea
         return f"resource {stopped[0]} is stopped on request"
     for resource, report in status.resources.items() if status is not None else ():
         if resource in members and report.withdrawn is not None and report.awaits_node_check:
-            return withdrawal_words(view, members[resource].name, report.withdrawn)
+            return withdrawal_text(view, members[resource].name, report.withdrawn)
         if resource in members and (detail := _error_of(report)):
             return f"resource {members[resource].name} on {node_name(view, now.owner)}: {detail.removesuffix('.')}"
     lacking = instance_obstacle(view, group, now.owner)
     reasons = now.reasons if now.phase == "hold" else waits or ([lacking] if lacking is not None else [])
-    return "; ".join(in_words(view, reason) for reason in reasons)
+    return "; ".join(format_reason(view, reason) for reason in reasons)

@@ -16,8 +16,8 @@ from quorate.core.copies import is_clone_instance
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.arrival import Arrival, arrival_of
 from quorate.core.explain.commits import waiting_commits
-from quorate.core.explain.copies import describe_instances, withdrawal_words
-from quorate.core.explain.health_check import check_words, step_to_correct_check
+from quorate.core.explain.copies import describe_instances, withdrawal_text
+from quorate.core.explain.health_check import check_state_text, step_to_correct_check
 from quorate.core.explain.pending_decision import next_decisions_of
 from quorate.core.explain.remedies import (
     end_of_maintenance,
@@ -40,7 +40,7 @@ from quorate.core.group_run.probation import on_probation
 from quorate.core.missing_types import different_versions
 from quorate.core.placement.choose import place, placement_violation
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import in_past, in_words, node_name, proof_sentence, state_words
+from quorate.core.reasons import format_reason, in_past, node_name, proof_sentence, resource_state_text
 from quorate.core.suspend_limits import obstacle
 from quorate.model.base import LocalValue
 from quorate.model.messages.message import with_kind
@@ -121,9 +121,9 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
     placement_state = PlacementState(view, decision_time.wall_s)
     resource_steps: dict[str, tuple[str, ...]] = {}
     parts: dict[str, tuple[str, ...]] = {}
-    obstacles, help_words = _obstacles(placement_state, group, assignment, resource_steps, parts)
+    obstacles, remedies = _obstacles(placement_state, group, assignment, resource_steps, parts)
     if wants_online(view.intent(group.id)):  # last, because a standby is rarely the reason why a group is down
-        _explain_replicas(view, group, assignment, obstacles, help_words, of_owner=False)
+        _explain_replicas(view, group, assignment, obstacles, remedies, of_owner=False)
     next_decisions = next_decisions_of(placement_state, group, decision_time)
     owner = assignment.owner if assignment else 0
     maintenance_end = end_of_maintenance(view, group, owner, decision_time.wall_s) if obstacles else ""
@@ -131,14 +131,14 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
     nodes = () if is_clone_instance(group.id) else _nodes(placement_state, group, assignment)
     best = [one for one in nodes if one.reason is not None and one.reason.code == "by_number"]
     if assignment is not None and not obstacles and next_decisions.waits:
-        help_words = _steps_to_leave(placement_state, group, assignment)
+        remedies = _steps_to_leave(placement_state, group, assignment)
     elif (
         assignment is not None
         and next_decisions.waits
-        and not help_words
+        and not remedies
         and owner in view.nodes.keys() - view.authority.up().keys()
     ):
-        help_words = [*steps_to_bring_node_up(view, owner, decision_time.wall_s)]
+        remedies = [*steps_to_bring_node_up(view, owner, decision_time.wall_s)]
     findings = (*(part for why in obstacles for part in parts.get(why, (why,))), *next_decisions.waits)
     return Explanation(
         group=group.name,
@@ -152,7 +152,7 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
         findings=_without_repetition(*(findings or obstacles)) if obstacles else (),
         due_now=next_decisions.decision_sentences,
         waits_for=next_decisions.waits,
-        what_would_help=_without_repetition(maintenance_end, *help_words),
+        what_would_help=_without_repetition(maintenance_end, *remedies),
         resource_steps={why: _without_repetition(maintenance_end, *steps) for why, steps in resource_steps.items()},
         nodes=nodes,
         embedded_failures=_embedded_failures(view, group.id, owner),
@@ -219,7 +219,10 @@ def _why_here(
     return _without_repetition(
         arrival.error and f"the error was: {arrival.error}",
         earlier and f"at that time, {earlier}",
-        *(f"it does not go back: {in_words(view, why)}" for why in failback_obstacles(view, group, assignment)[:1]),
+        *(
+            f"it does not go back: {format_reason(view, why)}"
+            for why in failback_obstacles(view, group, assignment)[:1]
+        ),
     )
 
 
@@ -340,14 +343,14 @@ def _explain_resources(
     owner = node_name(view, assignment.owner)
     intent = view.intent(group.id)
     if (waits_for_data := waits_for_first_data(view, assignment)) is not None:
-        sentences.append(in_words(view, waits_for_data))
+        sentences.append(format_reason(view, waits_for_data))
         remedies += steps_to_first_data(view, group, waits_for_data)
     status = view.group_status(assignment)
     movable = place(placement_state, group, "move", without=frozenset({assignment.owner})).best is not None
     for resource in view.resources_of[group.id].values():
         state = status.resources.get(resource.id) if status is not None else None
         if state is not None and state.awaits_check:
-            sentences.append(f"the health check of resource {resource.name} {check_words(resource, state)}")
+            sentences.append(f"the health check of resource {resource.name} {check_state_text(resource, state)}")
             otherwise = step_to_correct_check(view, resource, state)
             remedies.append(f"wait until resource {resource.name} has started; {otherwise}")
         if should_be_online(resource, intent) and state is not None and state.state in {"online", "unable_to_stop"}:
@@ -405,9 +408,9 @@ def _explain_hold(
 ) -> tuple[list[str], list[str]]:
     """Explain why a group is on hold, and what would end the hold."""
     if is_clone_instance(group.id):
-        ends = [in_words(placement_state.view, one) for one in assignment.reasons]
+        ends = [format_reason(placement_state.view, one) for one in assignment.reasons]
         return [*sentences, *ends], [*remedies, f"quorate group start {shlex.quote(group.name)}"]
-    if settings := [in_words(placement_state.view, one) for one in assignment.reasons if one.code in BY_SETTING]:
+    if settings := [format_reason(placement_state.view, one) for one in assignment.reasons if one.code in BY_SETTING]:
         return [*sentences, *settings], [*remedies, f"quorate group start {shlex.quote(group.name)}"]
     _explain_placement(placement_state, group, sentences, remedies)
     return sentences, remedies or ["nothing is needed: the group starts by itself when a node can take it"]
@@ -462,10 +465,10 @@ def _explain_resource(
         return (f"resource {resource.name} is stopped on request",), (f"quorate resource start {own}",)
     if state is not None and (why := state.withdrawn) is not None:
         repair = f"repair what the check reports: quorate node check list {shlex.quote(why.subject)}"
-        return (withdrawal_words(view, resource.name, why),), (repair,) if state.awaits_node_check else ()
+        return (withdrawal_text(view, resource.name, why),), (repair,) if state.awaits_node_check else ()
     if (state is None or state.state == "offline") and creates_first_data(view, resource):
         return (f"resource {resource.name} is new, and {CREATING}",), ("wait: it then starts by itself",)
-    told, it = [_resource_words(view, resource.name, resource.id, group.id, state)], resource.name
+    told, it = [_resource_text(view, resource.name, resource.id, group.id, state)], resource.name
     if state is None:
         return tuple(told), ()
     start = f"quorate group start {shlex.quote(group.name)}"
@@ -498,20 +501,20 @@ def _explain_resource(
     return tuple(told), steps
 
 
-def _resource_words(view: ClusterView, name: str, resource: str, group: str, state: ResourceStatus | None) -> str:
+def _resource_text(view: ClusterView, name: str, resource: str, group: str, state: ResourceStatus | None) -> str:
     if state is None:
         return f"the owner has not reported the state of resource {name} yet"
-    words = f"resource {name} {state_words(state.state)}"
+    text = f"resource {name} {resource_state_text(state.state)}"
     if state.restarts_made:
-        words += f" after {counted(state.restarts_made, 'restart')}"
+        text += f" after {counted(state.restarts_made, 'restart')}"
     if detail := state.detail or (state.last_failure if state.restarts else ""):
-        words += f": {detail.removesuffix('.')}"
+        text += f": {detail.removesuffix('.')}"
     missing = missing_providers(
         view, view.resources_of[group][resource], view.group_status(view.assignments[group].record)
     )
     if missing:
-        words += f", waiting for resource {missing}"
-    return words
+        text += f", waiting for resource {missing}"
+    return text
 
 
 def _explain_failover_limit(
@@ -545,7 +548,7 @@ def _explain_failover_limit(
     elif placement.best is None:
         sentences.append("no other node can take the group")
         against = [reason for reason in placement.against if reason.node != owner]
-        sentences += [in_words(view, reason) for reason in against]
+        sentences += [format_reason(view, reason) for reason in against]
         remedies += steps_to_accept_group(placement_state, group, against)
     return sentences
 
@@ -558,7 +561,7 @@ def _explain_placement(
         sentences.append(f"the group will start on {node_name(view, placement.best.node)}")
         return
     sentences.append("no node can take it")
-    sentences += [in_words(view, reason) for reason in placement.against]
+    sentences += [format_reason(view, reason) for reason in placement.against]
     remedies += steps_to_accept_group(placement_state, group, placement.against)
 
 
@@ -579,10 +582,10 @@ def _nodes(placement_state: PlacementState, group: GroupSpec, assignment: Assign
         rank, reason = ranks.get(node, (0, placement_violation(placement_state, group, node)))
         if rank and node != owner and reason is not None and reason.code == "by_number":
             reason = failures.get(node, reason)  # such a node is not equally good for people, nor for a failover
-        words = [in_words(view, reason)] if reason is not None else []
+        text = [format_reason(view, reason)] if reason is not None else []
         if rank and (failing := check_obstacle(view, group, node)) is not None and failing != reason:
-            words.append(in_words(view, failing))
+            text.append(format_reason(view, failing))
         versions = view.types[node].record.versions if node in view.types else {}
-        words += [f"has version {versions[name]} of the resource type {name}" for name in differing if name in versions]
-        found.append(NodeRank(node, node_name(view, node), node == owner, rank, "; ".join(words), reason))
+        text += [f"has version {versions[name]} of the resource type {name}" for name in differing if name in versions]
+        found.append(NodeRank(node, node_name(view, node), node == owner, rank, "; ".join(text), reason))
     return tuple(found)

@@ -19,7 +19,7 @@ def check_result(spec: ResourceSpec, status: ResourceStatus) -> CheckResult | No
     return result if result is not None and result.check_id == check_id_of(spec) else None
 
 
-def check_words(spec: ResourceSpec, status: ResourceStatus) -> str:
+def check_state_text(spec: ResourceSpec, status: ResourceStatus) -> str:
     """Return the state of the health check as a phrase that can follow its name; empty if there is no check."""
     result = check_result(spec, status)
     if not spec.health_check:

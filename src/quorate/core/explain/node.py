@@ -11,7 +11,7 @@ from quorate.core.authority.step_context import attestation_of
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_clone_instance
 from quorate.core.decision_time import DecisionTime
-from quorate.core.explain.arrival import arrival_of, departure_words
+from quorate.core.explain.arrival import arrival_of, departure_text
 from quorate.core.explain.pending_decision import next_decisions_of
 from quorate.core.explain.remedies import steps_to_bring_node_up, steps_to_move_away
 from quorate.core.membership.admission_rules import is_needed
@@ -19,7 +19,7 @@ from quorate.core.membership.quarantine import quarantine
 from quorate.core.membership.versions import incompatibility
 from quorate.core.placement.choose import place
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import in_words, node_name, proof_sentence
+from quorate.core.reasons import format_reason, node_name, proof_sentence
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.copies import instance_id
 from quorate.model.resources.workload import Assignment, GroupSpec
@@ -104,9 +104,9 @@ def _rank_as_owner(placement_state: PlacementState, spec: GroupSpec, node: int) 
     found = place(placement_state, spec, "place")
     for rank, candidate in enumerate(found.candidates, 1):
         if candidate.node == node:
-            return OtherGroup(spec.name, rank, in_words(placement_state.view, candidate.reason))
+            return OtherGroup(spec.name, rank, format_reason(placement_state.view, candidate.reason))
     against = next((reason for reason in found.against if reason.node == node), None)
-    return OtherGroup(spec.name, 0, in_words(placement_state.view, against) if against is not None else "")
+    return OtherGroup(spec.name, 0, format_reason(placement_state.view, against) if against is not None else "")
 
 
 def _leaving_delay(
@@ -126,7 +126,7 @@ def _leaving_delay(
         return f"is moving to {node_name(view, now.to)}{still}"
     next_decisions = next_decisions_of(placement_state, spec, decision_time)
     own = placement_state.barred.get(now.owner)
-    if waits := [wait for wait in next_decisions.waits if own is None or wait != in_words(view, own)]:
+    if waits := [wait for wait in next_decisions.waits if own is None or wait != format_reason(view, own)]:
         return "cannot leave yet: " + "; ".join(waits)
     return "; ".join(("leaves next", *next_decisions.decision_sentences[:1]))
 
@@ -140,10 +140,10 @@ def _state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[l
         if node in view.authority.up() or node_intent.eviction is not None
         else [*steps_to_bring_node_up(view, node, decision_time.wall_s)]
     )
-    sentences.append(f"{name} {_state_words(view, node, decision_time)}")
+    sentences.append(f"{name} {_state_text(view, node, decision_time)}")
     if member is not None and member.record.state != "up":
         if node in view.authority.joins:
-            sentences.append(f"before that, {departure_words(member.record, decision_time.when)}")
+            sentences.append(f"before that, {departure_text(member.record, decision_time.when)}")
         sentences += [proof_sentence(member.record.proof)] if member.record.proof not in {"", "released"} else []
         attestation = member.record.attestation or attestation_of(member.record)
         if attestation is not None:
@@ -184,7 +184,7 @@ def _state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[l
     return sentences, remedies
 
 
-def _state_words(view: ClusterView, node: int, decision_time: DecisionTime) -> str:
+def _state_text(view: ClusterView, node: int, decision_time: DecisionTime) -> str:
     """Return the phrase that follows the node's name in the first sentence about it."""
     intent, member = view.node_intent(node), view.authority.members.get(node)
     if node in view.authority.joins.keys() - view.authority.up().keys():
@@ -197,10 +197,10 @@ def _state_words(view: ClusterView, node: int, decision_time: DecisionTime) -> s
     if member is None:
         return "has never been up"
     if member.record.state != "up":
-        return f"is down, because {departure_words(member.record, decision_time.when)}"
+        return f"is down, because {departure_text(member.record, decision_time.when)}"
     has_groups = any(known.record.owner == node for group, known in view.assignments.items() if group in view.groups)
     at = decision_time.when(intent.requested_at_s)
-    for holds, words in (
+    for holds, text in (
         (node in view.suspended_nodes, "is suspended: it has no lease, and runs no resources until it gets one again"),
         (intent.eviction is not None, "is being evicted: its groups move away first, then the cluster removes it"),
         (intent.stopping, "is stopping: its groups move away first"),
@@ -214,5 +214,5 @@ def _state_words(view: ClusterView, node: int, decision_time: DecisionTime) -> s
         ),
     ):
         if holds:
-            return words
+            return text
     return "is up"

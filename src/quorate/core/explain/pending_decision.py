@@ -14,7 +14,7 @@ from quorate.core.failover.decide import decide
 from quorate.core.failover.decision import Decision, DecisionResult
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import in_words, node_name
+from quorate.core.reasons import format_reason, node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.copies import instance_node, stored_id
 from quorate.model.resources.workload import GroupSpec, wants_online
@@ -37,10 +37,10 @@ def next_decisions_of(placement_state: PlacementState, group: GroupSpec, decisio
         own = tuple(one for one in result.decisions if one.assignment.group == group.id)
         result = DecisionResult(own, tuple(why for why in result.waits if why.node == node))
     # The explanation of a group names the failover limit among the reasons why the group does not run.
-    waits = [in_words(placement_state.view, reason) for reason in result.waits if reason.code != "failover_limit"]
+    waits = [format_reason(placement_state.view, reason) for reason in result.waits if reason.code != "failover_limit"]
     start = start_wait(placement_state.view, group, decision_time.wall_s)
     return NextDecisions(
-        tuple(decision_words(placement_state.view, group, decision, decision_time) for decision in result.decisions),
+        tuple(describe_decision(placement_state.view, group, decision, decision_time) for decision in result.decisions),
         tuple(dict.fromkeys([*waits, *([start] if start else [])])),
     )
 
@@ -57,10 +57,10 @@ def start_wait(view: ClusterView, group: GroupSpec, wall_s: float) -> str:
     if wait is None:
         return ""
     maximum = f" (it waits at most {time_span(wait.until_s - wall_s)} more)" if wait.until_s is not None else ""
-    return f"{in_words(view, wait.reason)}{maximum}"
+    return f"{format_reason(view, wait.reason)}{maximum}"
 
 
-def decision_words(view: ClusterView, group: GroupSpec, decision: Decision, decision_time: DecisionTime) -> str:
+def describe_decision(view: ClusterView, group: GroupSpec, decision: Decision, decision_time: DecisionTime) -> str:
     """Describe a decision that the coordinator has not written to the store yet."""
     made = decision.assignment
     if is_clone_instance(made.group) or decision.removes:

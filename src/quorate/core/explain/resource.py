@@ -8,8 +8,8 @@ import shlex
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_clone_instance
 from quorate.core.decision_time import DecisionTime
-from quorate.core.explain.copies import withdrawal_words
-from quorate.core.explain.health_check import check_warnings, check_words, step_to_correct_check
+from quorate.core.explain.copies import withdrawal_text
+from quorate.core.explain.health_check import check_state_text, check_warnings, step_to_correct_check
 from quorate.core.explain.pending_decision import start_wait
 from quorate.core.failover.limit import next_failover_s
 from quorate.core.group_run.probation import proven_anywhere
@@ -117,7 +117,7 @@ def _why(
         sentences.append(f"{node_name(view, now.owner)} has not reported its state yet")
     elif state.state in {"cannot_here", "cannot_anywhere"}:
         sentences.append("it cannot run on " + ("this node" if state.state == "cannot_here" else "any node"))
-    if state is not None and (words := check_words(resource, state)):
+    if state is not None and (words := check_state_text(resource, state)):
         sentences.append(f"the health check {resource.health_check} {words}")
         remedies += (
             [step_to_correct_check(view, resource, state)]
@@ -181,7 +181,7 @@ def _waits(
         )
         return ["its group is on hold"]
     if state is not None and state.withdrawn is not None:
-        sentences.append(withdrawal_words(view, resource.name, state.withdrawn))
+        sentences.append(withdrawal_text(view, resource.name, state.withdrawn))
     missing = missing_providers(view, resource, status)
     if missing:
         sentences.append(f"it depends on {missing}, which is not online")

@@ -86,9 +86,9 @@ def _back(
     """Move the group back to `node`, if the failback window is open and the node has been up for long enough."""
     if not in_window(group.failback_window_start, group.failback_window_end, decision_time.hour):
         hours = f"{group.failback_window_start}-{group.failback_window_end}"
-        words = f"{hours} ({placement_state.view.cluster_spec.time_zone or 'local time of the coordinator'})"
+        window = f"{hours} ({placement_state.view.cluster_spec.time_zone or 'local time of the coordinator'})"
         return DecisionResult(
-            waits=(Reason(code="failback_window", node=node, detail=words),), next_check_s=decision_time.next_hour_s
+            waits=(Reason(code="failback_window", node=node, detail=window),), next_check_s=decision_time.next_hour_s
         )
     healthy_s = decision_time.up_since_s.get(node, decision_time.wall_s) + group.failback_stable_s
     if group.failback_stable_s and decision_time.wall_s < healthy_s:

@@ -126,5 +126,5 @@ def _missing_reason(view: ClusterView, spec: ResourceSpec, missing: MissingRepor
     if not missing.nodes:
         return Reason(code="primary_missing", node=missing.primary, subject=spec.name)
     nodes = ", ".join(node_name(view, node) for node in missing.nodes)
-    words = nodes if missing.needed == len(missing.nodes) else f"{missing.needed} of {nodes}"
-    return Reason(code="replicas_missing", node=missing.primary, subject=spec.name, detail=words)
+    detail = nodes if missing.needed == len(missing.nodes) else f"{missing.needed} of {nodes}"
+    return Reason(code="replicas_missing", node=missing.primary, subject=spec.name, detail=detail)

@@ -74,11 +74,11 @@ def outcome_of(view: ClusterView, affected_groups: list[AffectedGroup], began_s:
     if online := [one for one in affected_groups if one.outcome == "online"]:
         length_s = max(one.done_s or began_s for one in online) - began_s
         found.append(f"{_online_on(view, online)}, {length_s:.2f} s after the failure")
-    for outcome, words in _OUTCOMES.items():
+    for outcome, text in _OUTCOMES.items():
         if others := [one for one in affected_groups if one.outcome == outcome]:
             tried = list(others[0].failed_on) if len(others) == 1 else []
             also = f": it failed on {_nodes(view, tried)}, too" if tried else ""
-            found.append(f"{_groups(others)} {words}{also}")
+            found.append(f"{_groups(others)} {text}{also}")
     return found
 
 

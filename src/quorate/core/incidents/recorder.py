@@ -24,7 +24,7 @@ from quorate.core.incidents.lapses import NewResumptions, interrupted_s, restart
 from quorate.core.incidents.open_incident import OpenIncident
 from quorate.core.incidents.timeline import AffectedGroup
 from quorate.core.network.discovery import timings_of
-from quorate.core.reasons import in_words, node_name, proof_sentence
+from quorate.core.reasons import format_reason, node_name, proof_sentence
 from quorate.model import keys
 from quorate.model.base import MutableState, replace
 from quorate.model.incident import Incident
@@ -312,7 +312,7 @@ class IncidentRecorder:
         name = node_name(view, owner)
         why = replace(status.gives_up, detail="") if detail and detail in status.gives_up.detail else status.gives_up
         made.timeline.add(began_s, name, "failed", resource=subject)
-        made.timeline.add(now_s, name, "gave_up", group=spec.name, reason=in_words(view, why))
+        made.timeline.add(now_s, name, "gave_up", group=spec.name, reason=format_reason(view, why))
         self._given_up[group] = number
         made.add_group(AffectedGroup(group, spec.name, owner, owner, now_s, number, gave_up_s=now_s))
         del self._failing[group]

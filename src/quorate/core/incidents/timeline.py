@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_clone_instance
-from quorate.core.reasons import in_past, in_words
+from quorate.core.reasons import format_reason, in_past
 from quorate.model.base import MutableState
 from quorate.model.incident import IncidentGroup, IncidentOutcome, PhaseDurations
 from quorate.model.resources.workload import is_as_desired, wants_online
@@ -91,7 +91,7 @@ class AffectedGroup(MutableState):
                 self.failed_on += (self.owner,)
             self.gave_up_s = now_s if self.gave_up_s is None else self.gave_up_s
             if now_s >= self.gave_up_s + STAYS_S:
-                self.end("failed", self.gave_up_s, in_words(view, status.gives_up))
+                self.end("failed", self.gave_up_s, format_reason(view, status.gives_up))
         elif any(one.awaits_check for one in status.resources.values()):
             pass  # the group has started, but its health check has not passed yet
         elif is_as_desired(view.resources_of.get(self.group, {}).values(), view.intent(self.group), status):

@@ -132,10 +132,10 @@ def _is_emptied(placement_state: PlacementState, node: int) -> bool:
 def capacity_violation(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
     """Return a reason that names the capacity of which the node has too little for the group; None if it has enough."""
     for name, left in missing_capacity(placement_state, group, node).items():
-        words = (
+        detail = (
             f"{group.demand[name]} needed, {max(left, 0)} of {placement_state.spec(node).capacity.get(name, 0)} free"
         )
-        return Reason(code="lacks_capacity", node=node, subject=name, detail=words)
+        return Reason(code="lacks_capacity", node=node, subject=name, detail=detail)
     return None
 
 

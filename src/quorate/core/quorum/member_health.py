@@ -100,22 +100,22 @@ def line_with_cause(lines: Iterable[str]) -> str:
     """Return the newest line of etcd's log that names the cause of a failure; an empty string if no line does."""
     kept = [line.strip() for line in lines if line.strip()]
     found = next((line for line in reversed(kept) if _CAUSE.search(line)), "")
-    return _words(found)[:_DETAIL_LIMIT]
+    return _log_message(found)[:_DETAIL_LIMIT]
 
 
 def damage_in(lines: Sequence[str]) -> str:
     """Return the log line with which etcd exited because of corrupt files; empty if a rebuild would not help."""
     if any(map(_NO_DAMAGE.search, lines)):
         return ""
-    return _words(next(filter(_DAMAGE.search, lines), ""))[:_DETAIL_LIMIT]
+    return _log_message(next(filter(_DAMAGE.search, lines), ""))[:_DETAIL_LIMIT]
 
 
-def port_words(port: int, program: str) -> str:
+def port_in_use_message(port: int, program: str) -> str:
     """Return the message that another program uses a port that the etcd member needs."""
     return f"another program uses TCP port {port}: {program}"
 
 
-def _words(line: str) -> str:
+def _log_message(line: str) -> str:
     """Return the message and the error of a log line in JSON; return any other line unchanged."""
     try:
         log_entry = json.loads(line)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.validation.measurements import Measurements, checked, names_in_words, place
+from quorate.core.validation.measurements import Measurements, checked, join_names, place
 from quorate.model.problems import warning
 from quorate.schema.validation import ValidationCheck
 
@@ -27,5 +27,5 @@ def check_clocks(measured: Measurements) -> ValidationCheck:
     if difference_s > LARGEST_DIFFERENCE_S:
         first, last, seconds = by_time[-1], by_time[0], f"{difference_s:.1f}"
         problems.append(warning("validation_clocks_differ", ahead=first, behind=last, seconds=seconds))
-    found = f"the clocks of {names_in_words(by_time)} differ by at most {max(difference_s, 0.1):.1f} s"
+    found = f"the clocks of {join_names(by_time)} differ by at most {max(difference_s, 0.1):.1f} s"
     return checked("clocks", found, problems)

@@ -70,6 +70,6 @@ def place(machine: str) -> str:
     return f"node.{machine}"
 
 
-def names_in_words(names: Iterable[str]) -> str:
+def join_names(names: Iterable[str]) -> str:
     """Return names as a sorted, comma-separated list without duplicates."""
     return ", ".join(sorted(set(names)))

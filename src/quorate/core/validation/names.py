@@ -9,7 +9,7 @@ import ipaddress
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 
-from quorate.core.validation.measurements import Measurements, checked, names_in_words, place
+from quorate.core.validation.measurements import Measurements, checked, join_names, place
 from quorate.model.problems import Problem, error, warning
 from quorate.schema.validation import ValidationCheck
 
@@ -18,9 +18,9 @@ def check_names(measured: Measurements) -> ValidationCheck:
     """Check the host names and machine ids, and to which addresses the names resolve."""
     problems: list[Problem] = []
     for host_name, machines in _equal({name: facts.host_name for name, facts in measured.machines.items()}):
-        problems.append(error("validation_host_name_twice", host_name=host_name, machines=names_in_words(machines)))
+        problems.append(error("validation_host_name_twice", host_name=host_name, machines=join_names(machines)))
     for _, machines in _equal({name: facts.machine_id for name, facts in measured.machines.items()}):
-        problems.append(warning("validation_machine_id_twice", machines=names_in_words(machines)))
+        problems.append(warning("validation_machine_id_twice", machines=join_names(machines)))
     for machine, facts in measured.machines.items():
         if loopback := [address for address in facts.own_name_addresses if _is_loopback(address)]:
             problems.append(
@@ -35,11 +35,9 @@ def check_names(measured: Measurements) -> ValidationCheck:
     for machine, found in measured.names.items():
         if wrong := [host_name for other, host_name in _others(measured, machine) if _is_wrong(measured, other, found)]:
             problems.append(
-                warning(
-                    "validation_names_not_found", where=place(machine), machine=machine, names=names_in_words(wrong)
-                )
+                warning("validation_names_not_found", where=place(machine), machine=machine, names=join_names(wrong))
             )
-    host_names = names_in_words(facts.host_name for facts in measured.machines.values())
+    host_names = join_names(facts.host_name for facts in measured.machines.values())
     return checked("names", f"host names: {host_names}", problems)
 
 

@@ -13,7 +13,7 @@ from collections.abc import Set as AbstractSet
 from typing import Final
 
 from quorate.core.authority.timings import PROFILES
-from quorate.core.validation.measurements import Measurements, checked, names_in_words, place
+from quorate.core.validation.measurements import Measurements, checked, join_names, place
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Severity, error, warning
 from quorate.model.shown_text import counted
@@ -53,7 +53,7 @@ def check_networks(measured: Measurements) -> ValidationCheck:
         return checked("networks", "the networks to other machines are not checked", problems)
     working = sorted({path.network for path in measured.paths if _works(path)})
     if not working:
-        problems.append(error("validation_no_common_network", machines=names_in_words(measured.machines)))
+        problems.append(error("validation_no_common_network", machines=join_names(measured.machines)))
     if len(working) == 1 and not measured.has_only_nodes:
         problems.append(warning("validation_one_network", network=working[0]))
     problems += _blocked_ports(measured)
@@ -88,7 +88,7 @@ def _address_problems(measured: Measurements) -> list[Problem]:
                         interface=one.interface,
                     )
                 )
-        if strict := names_in_words(one.interface for one in facts.addresses if one.strict_source_check):
+        if strict := join_names(one.interface for one in facts.addresses if one.strict_source_check):
             problems.append(
                 warning("validation_strict_source_check", where=place(machine), machine=machine, interfaces=strict)
             )
@@ -114,7 +114,7 @@ def _blocked_ports(measured: Measurements) -> list[Problem]:
     for network, paths in networks.items():
         is_needed = any((path.sender, path.receiver) not in connected for path in paths)
         if not is_needed and all(path.received == 0 for path in paths):
-            machines = names_in_words(path.sender for path in paths)
+            machines = join_names(path.sender for path in paths)
             problems.append(warning("validation_network_silent", network=network, machines=machines))
         else:
             problems += _blocked_on(network, [path for path in paths if path.blocked_ports], connected)
@@ -136,7 +136,7 @@ def _blocked_on(network: str, paths: Iterable[MeasuredPath], connected: Abstract
             "validation_ports_blocked",
             where=place(receiver),
             machine=receiver,
-            senders=names_in_words(names),
+            senders=join_names(names),
             network=network,
             family="ip6" if ":" in network else "ip",
             ports=", ".join(ports),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.quorum.votes import MAX_VOTERS
-from quorate.core.validation.measurements import Measurements, checked, names_in_words
+from quorate.core.validation.measurements import Measurements, checked, join_names
 from quorate.model.problems import warning
 from quorate.model.shown_text import counted
 from quorate.schema.validation import ValidationCheck
@@ -25,7 +25,7 @@ def check_quorum(measured: Measurements) -> ValidationCheck:
     problems = [warning("validation_two_machines")] if machines == 2 else []
     sites = _sites(measured)
     if len(sites) == 2:
-        one, other = (names_in_words(site) for site in sites)
+        one, other = (join_names(site) for site in sites)
         problems.append(warning("validation_two_sites", one=one, other=other))
     survives = counted((machines - 1) // 2, "machine")
     return checked("quorum", f"a cluster of {machines} machines survives the loss of {survives} at once", problems)
@@ -36,7 +36,7 @@ def _check_new_votes(measured: Measurements) -> ValidationCheck:
     votes = max(measured.votes, min(measured.votes + len(measured.joining), MAX_VOTERS))
     problems = [warning("validation_two_machines")] if votes == 2 else []
     now, later = ((count - 1) // 2 for count in (measured.votes, votes))
-    names, has = names_in_words(measured.joining), counted(votes, "vote")
+    names, has = join_names(measured.joining), counted(votes, "vote")
     found = f"with {names}, the cluster has {has} and survives the loss of {later} of them at once (now: {now})"
     return checked("quorum", found, problems)
 

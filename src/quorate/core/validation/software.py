@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Callable
 from typing import Final
 
-from quorate.core.validation.measurements import Measurements, checked, names_in_words, place
+from quorate.core.validation.measurements import Measurements, checked, join_names, place
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
 from quorate.model.shown_text import counted
@@ -53,7 +53,7 @@ def check_reachability(measured: Measurements) -> ValidationCheck:
     total = len(measured.machines) + len(measured.silent)
     found = f"{len(measured.machines)} of {counted(total, 'machine')} responded"
     if asked := measured.joining.keys() & measured.machines.keys():
-        accepted = names_in_words(machine for machine in asked if not measured.joining[machine])
+        accepted = join_names(machine for machine in asked if not measured.joining[machine])
         found += f"; cluster {measured.cluster} would accept {accepted or 'no new machine'}"
     return checked("machines", found, problems)
 
@@ -72,10 +72,10 @@ def check_software(measured: Measurements) -> ValidationCheck:
         "Python": _versions(measured, lambda facts: facts.python),
         "Linux": _versions(measured, lambda facts: facts.kernel),
     }.items():
-        words = "; ".join(f"{version} on {names_in_words(machines)}" for version, machines in versions.items())
-        found.append(f"{program} {next(iter(versions)) if len(versions) == 1 else words}")
+        summary = "; ".join(f"{version} on {join_names(machines)}" for version, machines in versions.items())
+        found.append(f"{program} {next(iter(versions)) if len(versions) == 1 else summary}")
         if len(versions) > 1:
-            problems.append(warning("validation_versions_differ", program=program, versions=words))
+            problems.append(warning("validation_versions_differ", program=program, versions=summary))
     return checked("software", ", ".join(found), [*problems, *_missing_programs(measured)])
 
 
@@ -97,8 +97,8 @@ def _missing_programs(measured: Measurements) -> list[Problem]:
         warning(
             "validation_program_missing",
             program=program,
-            missing=names_in_words(measured.machines.keys() - machines),
-            machines=names_in_words(machines),
+            missing=join_names(measured.machines.keys() - machines),
+            machines=join_names(machines),
         )
         for program, machines in sorted(having.items())
         if len(machines) < len(measured.machines)

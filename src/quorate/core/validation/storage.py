@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorate.core.quorum.member_health import SLOW_MS
-from quorate.core.validation.measurements import Measurements, checked, names_in_words, place
+from quorate.core.validation.measurements import Measurements, checked, join_names, place
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
 from quorate.schema.validation import MachineFacts, ValidationCheck
@@ -85,15 +85,15 @@ def check_storage(measured: Measurements) -> ValidationCheck:
     times = {machine: facts.sync_ms for machine, facts in measured.machines.items() if facts.sync_ms >= 0}
     unknown = measured.machines.keys() & (measured.joining or measured.machines).keys() - times.keys()
     if unknown and not measured.has_only_nodes and not problems:  # in a cluster, only voters run etcd
-        found = f"the disk was not tested on {names_in_words(unknown)}: only root can do this, and not on a node"
+        found = f"the disk was not tested on {join_names(unknown)}: only root can do this, and not on a node"
         return ValidationCheck(area="storage", result="not_run", found=found)
     problems += [
         warning("validation_disk_slow", where=place(machine), machine=machine, time_ms=round(sync_ms), limit_ms=SLOW_MS)
         for machine, sync_ms in times.items()
         if sync_ms > SLOW_MS
     ]
-    words = ", ".join(f"{sync_ms:.1f} ms on {machine}" for machine, sync_ms in times.items())
-    parts = [f"mean time until a write is durable: {words}"] if times else []
+    summary = ", ".join(f"{sync_ms:.1f} ms on {machine}" for machine, sync_ms in times.items())
+    parts = [f"mean time until a write is durable: {summary}"] if times else []
     if unknown and measured.has_only_nodes:
-        parts.append(f"no etcd member reports about its disk on {names_in_words(unknown)}")
+        parts.append(f"no etcd member reports about its disk on {join_names(unknown)}")
     return checked("storage", "; ".join(parts), problems)

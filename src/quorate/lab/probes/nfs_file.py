@@ -86,6 +86,6 @@ class NfsFile:
         result: int = getattr(self._library, f"nfs_{name}")(self._context, *arguments)
         if result < 0:
             self._has_responded = result not in NO_RESPONSE_CODES
-            words = self._library.nfs_get_error(self._context) or b""
-            raise OSError(-result, f"{name}: {words.decode(errors='replace')}")
+            message = self._library.nfs_get_error(self._context) or b""
+            raise OSError(-result, f"{name}: {message.decode(errors='replace')}")
         return result

@@ -32,7 +32,7 @@ def probing(
 
     The first probe completes before the block starts, and all probes have completed when it ends.
     """
-    words = python_module(program, "--target", target, "--record", str(path), *options)
+    argv = python_module(program, "--target", target, "--record", str(path), *options)
     # Without namespaces there is no client machine, and all nodes share one network.
     machine = lab.machine(CLIENT) if lab.plan.namespaces else lab.plan.node_machines[0]
     environment = (
@@ -40,7 +40,7 @@ def probing(
     )  # without a node's marker, so that the prober survives when nodes are killed
     size_before = path.stat().st_size if path.exists() else 0
     prober = subprocess.Popen(
-        lab.backend.network_command(machine, words), env=environment, stdin=subprocess.DEVNULL, start_new_session=True
+        lab.backend.network_command(machine, argv), env=environment, stdin=subprocess.DEVNULL, start_new_session=True
     )
     try:
         _wait_for_begin(prober, path, size_before)

@@ -25,7 +25,7 @@ class Part:
     """One item on a machine, such as a mount. `kind` is the kind of resource handle, if one exists for it."""
 
     kind: str
-    words: str
+    description: str
     pid: int = 0
 
 
@@ -41,12 +41,12 @@ def _processes() -> Iterator[Part]:
         if not directory.name.isdigit() or int(directory.name) == os.getpid():
             continue
         try:
-            words = (directory / "cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace").strip()
+            cmdline = (directory / "cmdline").read_bytes().replace(b"\0", b" ").decode(errors="replace").strip()
             state = (directory / "stat").read_text().rpartition(")")[2].split()[0]
         except OSError:
             continue  # the process has already exited
-        if words and state != "Z" and not any(own in words for own in OWN_PROCESSES):
-            yield Part("process", words, int(directory.name))
+        if cmdline and state != "Z" and not any(own in cmdline for own in OWN_PROCESSES):
+            yield Part("process", cmdline, int(directory.name))
 
 
 def _network() -> Iterator[Part]:
@@ -68,20 +68,20 @@ def _mounts() -> Iterator[Part]:
 def _units() -> Iterator[Part]:
     if Path("/run/systemd/system").exists():
         for part in _lines("unit", "systemctl", "list-units", "--state=active,activating", "--plain", "--no-legend"):
-            if (unit := part.words.split()[0]).endswith((".service", ".socket", ".timer")):
+            if (unit := part.description.split()[0]).endswith((".service", ".socket", ".timer")):
                 yield Part("unit", unit)
 
 
-def _lines(kind: str, *words: str) -> Iterator[Part]:
+def _lines(kind: str, *argv: str) -> Iterator[Part]:
     """Yield one item per output line of a program, or nothing if the program is missing."""
     try:
-        done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=PROGRAM_TIMEOUT_S)
+        done = subprocess.run(argv, capture_output=True, text=True, check=False, timeout=PROGRAM_TIMEOUT_S)
     except (OSError, subprocess.TimeoutExpired):
         return
     yield from (Part(kind, line.strip()) for line in done.stdout.splitlines() if line.strip())
 
 
-def _json(*words: str) -> list[dict[str, Any]]:
-    done = subprocess.run(words, capture_output=True, text=True, check=False, timeout=PROGRAM_TIMEOUT_S)
+def _json(*argv: str) -> list[dict[str, Any]]:
+    done = subprocess.run(argv, capture_output=True, text=True, check=False, timeout=PROGRAM_TIMEOUT_S)
     found: list[dict[str, Any]] = json.loads(done.stdout or "[]")
     return [one for one in found if one]

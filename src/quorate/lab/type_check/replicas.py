@@ -80,16 +80,16 @@ class Clients:
         for thread in self._threads:
             thread.join()
 
-    def _command(self, *words: str) -> list[str]:
+    def _command(self, *argv: str) -> list[str]:
         own = ("env", f"ADDRESS={self._address}")
-        return self._lab.backend.command(self._lab.machine("client"), (*own, *words))
+        return self._lab.backend.command(self._lab.machine("client"), (*own, *argv))
 
     def _write(self) -> None:
-        words = self._command(*shell_command(_WRITE_EACH, self._commands.write))
+        argv = self._command(*shell_command(_WRITE_EACH, self._commands.write))
         with (
             contextlib.suppress(BrokenPipeError),  # the check was interrupted, and the machine is gone
             (self._lab.directory / "clients.log").open("ab") as log,
-            subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True) as shell,
+            subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True) as shell,
         ):
             assert shell.stdin is not None
             assert shell.stdout is not None
@@ -118,8 +118,8 @@ class Clients:
             problem = backends.error_text(done)
         raise LabError("check_client_failed", option="--write", problem=problem)
 
-    def _run(self, *words: str) -> subprocess.CompletedProcess[str]:
-        command = self._command(*words)
+    def _run(self, *argv: str) -> subprocess.CompletedProcess[str]:
+        command = self._command(*argv)
         return subprocess.run(command, capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
 
     def _read(self, timeout_s: float) -> set[int]:
@@ -299,8 +299,8 @@ def check_replicas(
         scenario.bring_up()
         scenario.allow_repeated_failures()
         for machine in lab.plan.node_machines if file is not None else ():
-            words = shell_command(_INSTALL, str(file), f"/etc/quorate/types/{manifest.name}.py")
-            backends.run(lab.backend, machine, words, capture=True).check_returncode()
+            argv = shell_command(_INSTALL, str(file), f"/etc/quorate/types/{manifest.name}.py")
+            backends.run(lab.backend, machine, argv, capture=True).check_returncode()
         create_group(scenario, manifest, options)
         clients = Clients(lab, commands, ADDRESS)
         say("trying the commands of the clients")

@@ -185,9 +185,11 @@ class Trial:
         self._stays = [part for part in left if part.kind != "process"]
         await self._call(await self._new(), "terminate")
         if outside:
-            raise Broken(f"a program outlived the resource host: {_words(outside)}", "start it with context.processes")
+            raise Broken(
+                f"a program outlived the resource host: {_describe(outside)}", "start it with context.processes"
+            )
         if self._stays and self._kind.manifest.required_proof == "lease":
-            raise Broken(f"the end of all programs left this behind: {_words(self._stays)}", SOLVED_BY_UNKNOWN)
+            raise Broken(f"the end of all programs left this behind: {_describe(self._stays)}", SOLVED_BY_UNKNOWN)
         await self._require_nothing(
             "after a crash and terminate of a new instance",
             "a new instance has no variables of the previous one: let terminate look for what is left",
@@ -321,7 +323,7 @@ class Trial:
 
     async def _require_nothing(self, moment: str, remedy: str) -> None:
         if left := await self._left():
-            raise Broken(f"this was left {moment}: {_words(left)}", remedy)
+            raise Broken(f"this was left {moment}: {_describe(left)}", remedy)
 
     async def refresh_addresses(self) -> None:
         """Keep extending the lifetimes of addresses, as a resource host's watchdog thread does."""
@@ -347,8 +349,8 @@ def _signal(pids: list[int], number: signal.Signals) -> None:
                 os.kill(pid, number)
 
 
-def _words(parts: list[Part]) -> str:
-    return "; ".join(f"{part.kind} {part.words}" for part in parts[:5])
+def _describe(parts: list[Part]) -> str:
+    return "; ".join(f"{part.kind} {part.description}" for part in parts[:5])
 
 
 async def _until(holds: Callable[[], bool]) -> bool:

@@ -32,7 +32,7 @@ def property_of(
     record: type[Value],
     name: str,
     alias: str,
-    words: str,
+    description: str,
     low: int | None = None,
     high: int | None = None,
     unit: str = "",
@@ -52,7 +52,7 @@ def property_of(
         name=name,
         reference_alias=alias,
         kind=kind,
-        words=words,
+        words=description,
         minimum=low,
         maximum=high,
         choices=get_args(annotation) if get_origin(annotation) is Literal else (),
@@ -81,13 +81,13 @@ def _kind_and_default(field: object) -> tuple[PropertyKind, PropertyValue]:
             return PropertyKind.STRINGS, []
 
 
-def shown(name: str, alias: str, words: str) -> PropertyDefinition:
+def shown(name: str, alias: str, description: str) -> PropertyDefinition:
     """Return the definition of a read-only property."""
     return PropertyDefinition(
         name=name,
         reference_alias=alias,
         kind=PropertyKind.STRING,
-        words=words,
+        words=description,
         read_only=True,
         takes_effect=TakesEffect.AT_ONCE,
     )

@@ -27,7 +27,7 @@ from quorate.core.quorum.member_health import (
     damage_in,
     durations,
     line_with_cause,
-    port_words,
+    port_in_use_message,
 )
 from quorate.model import keys
 from quorate.model.base import encode
@@ -244,7 +244,7 @@ class MemberHealthTask:
             return  # a cloned machine must not report for the node
         port = self._ports.port
         if port:
-            detail = port_words(port, self._ports.program)
+            detail = port_in_use_message(port, self._ports.program)
         elif known is not None and known.record.fails and fails and not known.record.port:
             detail = known.record.detail  # keep the first text, because the last line of the log changes
         else:

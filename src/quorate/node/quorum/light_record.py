@@ -92,7 +92,7 @@ class LightAccess:
         done = await self._witness.swap(previous, wanted)
         log.info(
             "light witness",
-            detail=f"write record {wanted.generation} for {_words(holder)}: {'done' if done else 'refused'}",
+            detail=f"write record {wanted.generation} for {_describe_holder(holder)}: {'done' if done else 'refused'}",
         )
         self.doubt = doubted and not done
         if done:
@@ -127,5 +127,5 @@ class LightAccess:
         return "" if self.record.holder == CLOSED else "the record of the light witness is not closed yet"
 
 
-def _words(holder: int) -> str:
+def _describe_holder(holder: int) -> str:
     return {BOTH: "both nodes", CLOSED: "no node (closed)"}.get(holder, f"node {holder}")

@@ -82,9 +82,9 @@ class QuorumMember:
 
     async def start(self, argv: tuple[str, ...], directory: Path, descriptors: tuple[int, ...]) -> None:
         """Start the member's process. It inherits `descriptors`, and is killed when the storage process exits."""
-        words = [word.replace(DATA_DIRECTORY, str(directory)) for word in argv]
+        command = [word.replace(DATA_DIRECTORY, str(directory)) for word in argv]
         self._started_at, self.name = boot_time_s(), directory.name
-        self._process = await start_owned(words, etcd_environment(), descriptors=descriptors)
+        self._process = await start_owned(command, etcd_environment(), descriptors=descriptors)
         self._watch = start_task(self._wait(self._process), "quorum member")
 
     async def end(self, *, timeout_s: float) -> None:

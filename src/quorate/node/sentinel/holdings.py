@@ -246,9 +246,9 @@ def _end_unit(handle: UnitHandle) -> int:
             fcntl.flock(stop_list, fcntl.LOCK_EX | fcntl.LOCK_NB)  # the program inherits this lock
         except BlockingIOError:
             return kernel.timer(UNIT_STOP_CHECK_S)
-        words = python_module("quorate.resource_host.facilities.unit_stop", handle.unit)
+        argv = python_module("quorate.resource_host.facilities.unit_stop", handle.unit)
         lock = [(os.POSIX_SPAWN_DUP2, stop_list.fileno(), 0)]
-        pid = os.posix_spawn(words[0], words, quorate_environment(), file_actions=lock, setsigmask=())  # noqa: TID251 - sentinel
+        pid = os.posix_spawn(argv[0], argv, quorate_environment(), file_actions=lock, setsigmask=())  # noqa: TID251 - sentinel
         return os.pidfd_open(pid)
 
 

@@ -128,9 +128,9 @@ def _collect_refusals(refused: list[str], effect: str) -> Iterator[None]:
         refused.append(f"{effect} ({problem})")
 
 
-def _paths_in(words: Iterable[str]) -> list[Path]:
+def _paths_in(argv: Iterable[str]) -> list[Path]:
     """Return the existing paths that a command line names."""
-    values = (word.partition("=")[2] if word.startswith("--") else word for word in words)
+    values = (word.partition("=")[2] if word.startswith("--") else word for word in argv)
     return [path for path in map(Path, values) if path.is_absolute() and path.exists()]
 
 

@@ -28,10 +28,10 @@ class NodeChecks:
 
     async def run(self, request: PreflightRequest) -> PreflightResult | None:
         """Run the resource type's check and return its response, or None on a timeout."""
-        words = python_module("quorate.resource_host.node_check")
+        argv = python_module("quorate.resource_host.node_check")
         timeout_s = LONG_PREFLIGHT_TIMEOUT_S if request.is_patient else self._timeout_s
         program = ChildProgram(
-            words, timeout_s=timeout_s, input=encode(request), errors="dropped", environment=quorate_environment()
+            argv, timeout_s=timeout_s, input=encode(request), errors="dropped", environment=quorate_environment()
         )
         try:
             async with asyncio.timeout(timeout_s), self._slots:

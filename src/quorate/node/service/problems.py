@@ -8,7 +8,7 @@ from quorate.control.nodes.rebuild_member import failing_problem, older_problem,
 from quorate.control.queries.stale_data import remedy_by_force, remedy_for_silence, silence_problem
 from quorate.core.explain.remedies import step_to_install
 from quorate.core.membership.versions import functional_level, incompatibility
-from quorate.core.quorum.member_health import port_words
+from quorate.core.quorum.member_health import port_in_use_message
 from quorate.core.quorum.recovery import way_to_force
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, error
@@ -141,6 +141,6 @@ class NodeProblems(LocalValue):
         known = self.context.view.store_member_status(own.node)
         if not ports.port or (known is not None and known.fails):
             return None  # the store already reports this problem to every node
-        detail = port_words(ports.port, ports.program)
+        detail = port_in_use_message(ports.port, ports.program)
         status = MemberStatus(node=own.node, incarnation="", fails=True, detail=detail, port=ports.port)
         return failing_problem(own.name, status)

@@ -124,7 +124,7 @@ class _Reader(LocalValue):
         return ResourceLog(lines=tuple(shown))
 
     def diagnostics(self) -> dict[str, str]:
-        found = {name: _output(words) for name, words in PROGRAMS.items()}
+        found = {name: _output(argv) for name, argv in PROGRAMS.items()}
         found |= {name: _content(Path(path)) for name, path in FILES.items()}
         found["node.toml"] = re.sub(r"://.*@", "://***@", _content(self._paths.settings))  # the password of a proxy
         hidden = self._secrets()
@@ -219,9 +219,9 @@ def _journal(unit: str, maximum: int, period: str) -> list[tuple[int, str]]:
 
     `period` is an option of journalctl. The result is empty on a machine without systemd.
     """
-    words = ("journalctl", f"--unit={unit}", "--quiet", "--output=json", "--reverse", f"--lines={maximum}", period)
+    argv = ("journalctl", f"--unit={unit}", "--quiet", "--output=json", "--reverse", f"--lines={maximum}", period)
     found = list[tuple[int, str]]()
-    for line in _output(words).splitlines():
+    for line in _output(argv).splitlines():
         if line.startswith("{"):  # other lines are problems of journalctl
             entry = json.loads(line)
             at_us, message = int(entry["__REALTIME_TIMESTAMP"]), entry.get("MESSAGE")
@@ -231,14 +231,14 @@ def _journal(unit: str, maximum: int, period: str) -> list[tuple[int, str]]:
     return found[::-1]
 
 
-def _output(words: tuple[str, ...]) -> str:
+def _output(argv: tuple[str, ...]) -> str:
     try:
-        ended = ChildProgram(words, timeout_s=PROGRAM_TIMEOUT_S, max_bytes=PROGRAM_LIMIT_BYTES).run_blocking()
+        ended = ChildProgram(argv, timeout_s=PROGRAM_TIMEOUT_S, max_bytes=PROGRAM_LIMIT_BYTES).run_blocking()
     except OSError as problem:
-        return f"{words[0]}: {problem}\n"
+        return f"{argv[0]}: {problem}\n"
     if ended.status is None:
         whole_lines = ended.output[: ended.output.rfind(b"\n") + 1]
-        return f"{whole_lines.decode(errors='replace')}{words[0]} {ended.words}\n"
+        return f"{whole_lines.decode(errors='replace')}{argv[0]} {ended.summary}\n"
     return (ended.output + ended.errors).decode(errors="replace")
 
 

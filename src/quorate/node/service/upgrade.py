@@ -177,7 +177,7 @@ async def _run(python: str, timeout_s: float, module: str, *arguments: str) -> b
     except OSError as problem:
         raise Refusal(f"the next release cannot be tried: {problem}") from problem
     if ended.status is None:
-        raise Refusal(f"{module} {ended.words}")
+        raise Refusal(f"{module} {ended.summary}")
     if ended.status:
         lines = ended.errors.decode(errors="replace").strip().splitlines()
         raise Refusal(f"the next release does not start: {lines[-1] if lines else f'status {ended.status}'}")

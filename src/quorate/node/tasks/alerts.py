@@ -209,7 +209,7 @@ def message_of(cluster: str, alert: Alert, phase: Phase) -> AlertMessage:
     """Build the message that notifies a receiver of an alert."""
     has_ended = phase == "ended"
     what = alert.what if has_ended else alert.whole_text
-    words = f"ended: {what}" if has_ended else f"{alert.severity}: {what}"
+    summary = f"ended: {what}" if has_ended else f"{alert.severity}: {what}"
     return AlertMessage(
         id=alert.id,
         state=phase,
@@ -220,5 +220,6 @@ def message_of(cluster: str, alert: Alert, phase: Phase) -> AlertMessage:
         what=what,
         next_step="" if has_ended else alert.next_step,
         at=utc_text(alert.ended_s if has_ended else alert.began_s),
-        text=f"{cluster}: {words}" + (f". What to do: {alert.next_step}" if alert.next_step and not has_ended else ""),
+        text=f"{cluster}: {summary}"
+        + (f". What to do: {alert.next_step}" if alert.next_step and not has_ended else ""),
     )

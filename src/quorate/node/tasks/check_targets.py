@@ -112,4 +112,4 @@ def _command_problem(arguments: tuple[str, ...], user: str, timeout_s: float) ->
         must_die=True,
     ).run_blocking()
     last = ended.output.decode(errors="replace").strip().rpartition("\n")[2]
-    return "" if ended.status == 0 else f"it {ended.words}" + (f": {last}" if last else "")
+    return "" if ended.status == 0 else f"it {ended.summary}" + (f": {last}" if last else "")

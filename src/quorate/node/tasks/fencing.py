@@ -187,7 +187,7 @@ class FencingTask:
             succeeded=succeeded,
             duration_ms=round((self._now() - began) * 1000),
             by=self._context.node,
-            detail="" if succeeded else result.words or f"exit status {result.status}",
+            detail="" if succeeded else result.detail or f"exit status {result.status}",
         )
         if succeeded:  # the history is written later, after the proof
             self._unrecorded.append((target.node, attempt))

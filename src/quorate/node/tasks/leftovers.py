@@ -73,7 +73,7 @@ class LeftoverTask:
                 self.found.pop(resource, None)
                 self._probed_at.pop(key, None)  # a later start can leave a marker again
                 self._probed_at[context.membership.incarnation, resource, False] = boot_time_s()
-        self.found = {resource: words for resource, words in self.found.items() if resource in due}
+        self.found = {resource: text for resource, text in self.found.items() if resource in due}
         self._probed_at = {one: when for one, when in self._probed_at.items() if one[1] in due}
         if self.found != before:
             self._changed()

@@ -13,7 +13,7 @@ from functools import partial
 from typing import Final
 
 from quorate.adapters.sealing import Keyring
-from quorate.control.local_time import moment_words
+from quorate.control.local_time import format_moment
 from quorate.control.queries.stale_data import SILENT_CODES, SILENT_S
 from quorate.core.alerts import Phase, alert_of, with_result
 from quorate.core.local_alerts import START_HOLD_S, LocalAlerts, has_coordinator, is_sender, own_side
@@ -117,7 +117,7 @@ class LocalAlertTask:
             where=f"node.{name}",
             node=name,
             trouble=trouble,
-            since=moment_words(context.view, wall_s, wall_s - age_s),
+            since=format_moment(context.view, wall_s, wall_s - age_s),
             steps=cause.remedy if cause is not None else f"see the cause on {name}: quorate status",
         )
         made = alert_of(problem, make_change_id(wall_s, self._entropy(RANDOM_BYTES)), wall_s - age_s)

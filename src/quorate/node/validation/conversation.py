@@ -81,10 +81,10 @@ class Conversation:
         return " ".join(words)[-ERROR_LENGTH:] or "it exited without a response"
 
 
-async def run_command(words: Sequence[str]) -> Conversation:
+async def run_command(argv: Sequence[str]) -> Conversation:
     """Start a command that runs `quorate validate --answer` on a machine. Raises Silent."""
     try:
-        process = await start_owned(words, callers_environment(), line_bytes=LINE_LIMIT_BYTES)
+        process = await start_owned(argv, callers_environment(), line_bytes=LINE_LIMIT_BYTES)
     except OSError as problem:
         raise Silent(str(problem)) from problem
     assert process.stdin is not None

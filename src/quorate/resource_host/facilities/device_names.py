@@ -43,10 +43,10 @@ async def _devices_with(tag: str) -> list[str]:
     command = ("blkid", "--cache-file", os.devnull, "--output", "device", "--match-token", tag)
     ended = await ChildProgram(command, timeout_s=SEARCH_TIMEOUT_S).run()
     if ended.status is None:
-        words = "a disk of this node does not respond to the search. A name below /dev/disk/by-id needs no search"
-        raise OSError(errno.EIO, words)
+        message = "a disk of this node does not respond to the search. A name below /dev/disk/by-id needs no search"
+        raise OSError(errno.EIO, message)
     if ended.status not in {0, _NOT_FOUND}:
-        raise OSError(errno.EIO, f"blkid {ended.words}")
+        raise OSError(errno.EIO, f"blkid {ended.summary}")
     return sorted(device for device in os.fsdecode(ended.output).splitlines() if not _is_part(device))
 
 

@@ -60,9 +60,9 @@ class DiskWatch:
 
     async def _read(self) -> None:
         """Read one block with O_DIRECT. An error counts as a response: the kernel reports it to the disk's users."""
-        words = ("dd", f"if={self._path}", "of=/dev/null", "iflag=direct", "bs=4096", "count=1")
+        argv = ("dd", f"if={self._path}", "of=/dev/null", "iflag=direct", "bs=4096", "count=1")
         with contextlib.suppress(OSError):
-            await ChildProgram(words, timeout_s=READ_TIMEOUT_S).run()
+            await ChildProgram(argv, timeout_s=READ_TIMEOUT_S).run()
 
     def _finished_writes(self) -> int | None:
         """Return how many writes the device has completed, or None if no write is in flight."""

@@ -32,7 +32,7 @@ from quorate.model.base import encode
 from quorate.resource_host.facilities.device_names import find_device
 from quorate.resource_host.facilities.disk_watch import DiskWatch
 from quorate.resource_host.facilities.holdings import HandlesClient
-from quorate.resource_host.facilities.stored_values import refusal_words
+from quorate.resource_host.facilities.stored_values import refusal_message
 from quorate.resource_host.outages import Outages
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
@@ -102,9 +102,9 @@ class HostedMounts(Mounts):
                 raise DeviceMissing(f"this node cannot read {device}: {problem}") from problem
         response = await self._send_request(ProgramRequest(method="PUT", path=DISKS, body=encode(disks)))
         if response.status == HTTPStatus.LOCKED:
-            raise DiskTaken(refusal_words(response))
+            raise DiskTaken(refusal_message(response))
         if response.status != DONE.status:
-            raise MountFailed(f"the cluster cannot say if another resource has the disk: {refusal_words(response)}")
+            raise MountFailed(f"the cluster cannot say if another resource has the disk: {refusal_message(response)}")
         # Unmounting a file system that is left from an earlier lease writes its stale superblock. So unmount it before
         # this node takes over the last owner's reservation, while the disk still rejects that write.
         for device in devices:
@@ -169,17 +169,17 @@ class HostedMounts(Mounts):
         self._points[point] = place
         with _closing(directory), _credentials(password) as files:
             options = ",".join((_with_safe_options(options), *(f"credentials=/proc/self/fd/{file}" for file in files)))
-            words = ("-t", file_system, "-o", options, path)
+            args = ("-t", file_system, "-o", options, path)
             await self._hold(path, handle)
             if isinstance(handle, FileSystemHandle):
                 with contextlib.suppress(OSError):  # mount will report what is wrong with the device
                     await in_thread(file_systems.drop_cache, path)
-                if refusal := await _mount_on(directory, *words):
+                if refusal := await _mount_on(directory, *args):
                     refusal = await wrong_content(path, file_system) or refusal
             elif is_guarded:  # the mount helpers of network file systems look the directory up by name
-                refusal = await _run("mount", *words, str(place), descriptors=files)
+                refusal = await _run("mount", *args, str(place), descriptors=files)
             else:
-                refusal = await _mount_by_detour(directory, files, *words)
+                refusal = await _mount_by_detour(directory, files, *args)
         if refusal:
             raise MountFailed(f"{device} cannot be mounted: {refusal.replace(f'/proc/self/fd/{directory}/.', point)}")
         if not self._mounts(path):  # the sentinel would not find it
@@ -437,16 +437,16 @@ def _open_mount_point(point: str) -> tuple[int, Path, bool]:
         return os.open(location.name, flags, dir_fd=location.directory), path, location.guarded
 
 
-async def _mount_on(directory: int, *words: str) -> str:
+async def _mount_on(directory: int, *args: str) -> str:
     """Run `mount` with a directory descriptor as its target. Return the result of `_run`."""
-    return await _run("mount", "--no-canonicalize", *words, f"/proc/self/fd/{directory}/.", descriptors=(directory,))
+    return await _run("mount", "--no-canonicalize", *args, f"/proc/self/fd/{directory}/.", descriptors=(directory,))
 
 
-async def _mount_by_detour(directory: int, files: tuple[int, ...], *words: str) -> str:
+async def _mount_by_detour(directory: int, files: tuple[int, ...], *args: str) -> str:
     """Mount on a temporary root-owned directory, then bind-mount it to `directory`. Return the result of `_run`."""
     detour = tempfile.mkdtemp(prefix="quorate-mount-", dir="/run")
     try:
-        refusal = await _run("mount", *words, detour, descriptors=files)
+        refusal = await _run("mount", *args, detour, descriptors=files)
         if not refusal:
             refusal = await _mount_on(directory, "--bind", detour)
             refusal = await _run("umount", "--no-canonicalize", "--internal-only", detour) or refusal
@@ -456,10 +456,10 @@ async def _mount_by_detour(directory: int, files: tuple[int, ...], *words: str) 
             Path(detour).rmdir()  # noqa: ASYNC240 - /run is in memory
 
 
-async def _run(*words: str, descriptors: tuple[int, ...] = ()) -> str:
+async def _run(*argv: str, descriptors: tuple[int, ...] = ()) -> str:
     """Run a program that inherits `descriptors`. Return "" on success, or else its output."""
     ended = await ChildProgram(
-        words,
+        argv,
         timeout_s=PROGRAM_TIMEOUT_S,
         keeps_end=True,
         errors="in output",
@@ -468,5 +468,5 @@ async def _run(*words: str, descriptors: tuple[int, ...] = ()) -> str:
         must_die=True,  # otherwise the mount could appear after the resource has stopped
     ).run()
     if ended.status is None:
-        return f"{words[0]} {ended.words}"
+        return f"{argv[0]} {ended.summary}"
     return " ".join(ended.output.decode(errors="replace").split()) or f"status {ended.status}" if ended.status else ""

@@ -44,10 +44,10 @@ class HostedValues(StoredValues):
 
 def _raise_refusal(response: ProgramAnswer) -> None:
     if response.status >= HTTPStatus.MULTIPLE_CHOICES:
-        raise NotStored(refusal_words(response))
+        raise NotStored(refusal_message(response))
 
 
-def refusal_words(response: ProgramAnswer) -> str:
+def refusal_message(response: ProgramAnswer) -> str:
     """Return why the daemon has rejected a request."""
     try:
         problems = decode(response.body, _Refusal, "answer").problems

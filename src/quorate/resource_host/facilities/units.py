@@ -100,7 +100,7 @@ class HostedUnits(Units):
             status = await self._status(unit)
             await self.kill(unit)
             why = _ending(status) if status.result != "success" else str(problem)
-            raise UnitFailed(f"systemd cannot start {unit}: {why}{await _last_words(unit, began_s)}") from problem
+            raise UnitFailed(f"systemd cannot start {unit}: {why}{await _journal_tail(unit, began_s)}") from problem
         status = await self._status(unit)
         if not status.runs or status.cgroup != handle.control_group:
             await self.kill(unit)
@@ -206,11 +206,11 @@ class HostedUnits(Units):
                     return status
 
 
-async def _last_words(unit: str, since_s: float) -> str:
+async def _journal_tail(unit: str, since_s: float) -> str:
     """Return the unit's last journal lines since a wall-clock time, as a suffix for an error message."""
-    words = ("journalctl", f"_SYSTEMD_UNIT={unit}", f"--since=@{since_s:.6f}", "--lines=2", "--output=cat", "--quiet")
+    argv = ("journalctl", f"_SYSTEMD_UNIT={unit}", f"--since=@{since_s:.6f}", "--lines=2", "--output=cat", "--quiet")
     with contextlib.suppress(OSError):
-        ended = await ChildProgram(words, timeout_s=JOURNAL_TIMEOUT_S, max_bytes=400, keeps_end=True).run()
+        ended = await ChildProgram(argv, timeout_s=JOURNAL_TIMEOUT_S, max_bytes=400, keeps_end=True).run()
         if lines := ended.output.decode(errors="replace").splitlines():
             return f"; it printed: {' / '.join(lines)}"
     return ""

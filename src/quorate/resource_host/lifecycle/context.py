@@ -227,8 +227,8 @@ class InstanceContext(Context):
     @override
     def report_found(self, what: str) -> None:
         self._instance.found = readable(what)
-        words = readable(f"already running on this node before the start: {what}")
-        self._resource_host.log(self.resource_id, "warning", words)
+        message = readable(f"already running on this node before the start: {what}")
+        self._resource_host.log(self.resource_id, "warning", message)
 
     @override
     def lock(self, reason: str) -> None:

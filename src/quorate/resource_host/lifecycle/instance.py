@@ -367,8 +367,8 @@ class Instance:
         if self._log_lines.take():
             self._resource_host.log(self.resource_id, level, readable(text))
             if self._log_lines.is_last:
-                words = f"more than {LOG_LINES[0]} log lines in {LOG_LINES[1]:g} s: the next ones are dropped"
-                self._resource_host.log(self.resource_id, "warning", words)
+                message = f"more than {LOG_LINES[0]} log lines in {LOG_LINES[1]:g} s: the next ones are dropped"
+                self._resource_host.log(self.resource_id, "warning", message)
 
     def _use_waiting_properties(self) -> None:
         """Apply the properties that were changed while the resource was not offline."""

@@ -83,8 +83,8 @@ class Provider(ABC):
                 f"the metadata service at {self._settings.metadata_url} does not respond: {problem}"
             ) from problem
 
-    async def _output(self, words: Sequence[str], environment: Mapping[str, str]) -> str:
-        end = await self._run(words, environment)
+    async def _output(self, argv: Sequence[str], environment: Mapping[str, str]) -> str:
+        end = await self._run(argv, environment)
         if end.exit_code != 0:
             raise CloudError(self._failure(end))
         return end.output
@@ -132,9 +132,9 @@ class _Aws(Provider):
         except ValueError as problem:
             raise CloudError(f"the response of the metadata service cannot be read: {problem}") from problem
 
-    async def _ec2(self, *words: str) -> str:
+    async def _ec2(self, *argv: str) -> str:
         endpoint = ("--endpoint-url", self._settings.endpoint) if self._settings.endpoint else ()
-        command = (self.program, "ec2", *words, "--region", self._region, "--output", "json", *endpoint)
+        command = (self.program, "ec2", *argv, "--region", self._region, "--output", "json", *endpoint)
         return await self._output(command, {"AWS_PAGER": ""})
 
 
@@ -256,22 +256,22 @@ class Hetzner(Provider):
         if self._floating_id or await self.elsewhere():
             await self._floating_ip("assign", str(self._floating_id), self._server)
 
-    async def _floating_ip(self, *words: str) -> str:
+    async def _floating_ip(self, *argv: str) -> str:
         endpoint = {"HCLOUD_ENDPOINT": self._settings.endpoint} if self._settings.endpoint else {}
-        return await self._output((self.program, "floating-ip", *words), endpoint)
+        return await self._output((self.program, "floating-ip", *argv), endpoint)
 
 
 class Command(Provider):
     """Any other provider, driven by a program that the administrator supplies."""
 
     @property
-    def _words(self) -> list[str]:
+    def _argv(self) -> list[str]:
         return shlex.split(self._settings.command_line or "")
 
     @property
     @override
     def program(self) -> str:
-        return self._words[0]
+        return self._argv[0]
 
     @override
     async def identify(self) -> None:
@@ -279,14 +279,14 @@ class Command(Provider):
 
     @override
     async def elsewhere(self) -> str:
-        end = await self._run((*self._words, "check"), {"QUORATE_ADDRESS": str(self._address)})
+        end = await self._run((*self._argv, "check"), {"QUORATE_ADDRESS": str(self._address)})
         if end.exit_code not in (0, POINTS_ELSEWHERE):
             raise CloudError(self._failure(end))
         return "" if end.exit_code == 0 else end.output.strip().rpartition("\n")[2] or "another machine"
 
     @override
     async def assign(self) -> None:
-        await self._output((*self._words, "assign"), {"QUORATE_ADDRESS": str(self._address)})
+        await self._output((*self._argv, "assign"), {"QUORATE_ADDRESS": str(self._address)})
 
 
 PROVIDERS: Final[Mapping[str, Callable[[Settings, Run], Provider]]] = {

@@ -153,7 +153,7 @@ class CloudAddress(ResourceType):
         else:
             self.context.report_failure("embedded", problem)
 
-    async def _run(self, words: Sequence[str], environment: Mapping[str, str]) -> CallEnd:
+    async def _run(self, argv: Sequence[str], environment: Mapping[str, str]) -> CallEnd:
         settings = self.read_settings(Settings)
         try:
             hidden, token = await self.context.secret("secret_environment"), await self.context.secret("token")
@@ -162,14 +162,14 @@ class CloudAddress(ResourceType):
             if given.keys().isdisjoint(STANDARD_VARIABLES):  # a proxy of the resource replaces that of the node
                 given |= Proxy.of_node().for_programs()
             program = Program(
-                arguments=tuple(words), environment={**environment, **given}, user=settings.user, uses_cluster=False
+                arguments=tuple(argv), environment={**environment, **given}, user=settings.user, uses_cluster=False
             )
             return await call_alone(self.context, program, settings.call_limit_ms)
         except (ResourceProblem, FacilityError, OSError) as problem:
             package = PROVIDERS[settings.provider](settings, self._run).package
-            is_missing = isinstance(problem, CannotStart) and package and shutil.which(words[0]) is None
+            is_missing = isinstance(problem, CannotStart) and package and shutil.which(argv[0]) is None
             raise CloudError(
-                f"{words[0]} is missing: {install_step(package)}" if is_missing else str(problem)
+                f"{argv[0]} is missing: {install_step(package)}" if is_missing else str(problem)
             ) from problem
 
 

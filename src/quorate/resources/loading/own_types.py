@@ -253,9 +253,9 @@ def _read_cached(name: str, version: str) -> ManifestResult:
 
 
 def _run_reader(*arguments: str, code: bytes = b"") -> ManifestResult:
-    words = python_module("quorate.resources.loading.manifest_reader", *arguments)
+    argv = python_module("quorate.resources.loading.manifest_reader", *arguments)
     text = (
-        ChildProgram(words, timeout_s=LOAD_TIMEOUT_S, input=code, errors="dropped", environment=quorate_environment())
+        ChildProgram(argv, timeout_s=LOAD_TIMEOUT_S, input=code, errors="dropped", environment=quorate_environment())
         .run_blocking()
         .output
     )

@@ -274,9 +274,9 @@ class OcfAgent(SandboxedService):
         if action != "monitor":
             report_waiting(self.context, doing)
         environment = await self._environment(action, depth, is_probe=is_probe)
-        words = (str(agent_path(self.provider, self.agent)), action)
+        argv = (str(agent_path(self.provider, self.agent)), action)
         timeout_ms = self._timeout_ms(action, self.context.properties)
-        end = await wait_with_progress(self.context, doing, self._run(words, environment, timeout_ms))
+        end = await wait_with_progress(self.context, doing, self._run(argv, environment, timeout_ms))
         if end.exit_code not in RUNS | ({NOT_RUNNING} if is_probe or action == "stop" else set()):
             # The failure message has only the last lines, but the cause is often in an earlier one.
             for line in [line for line in end.output.splitlines() if line.strip()][-MAX_LOGGED_LINES:]:
@@ -309,11 +309,11 @@ class OcfAgent(SandboxedService):
             return cls.metadata.timeout_ms(action)
         return given if like == action else max(given, cls.metadata.timeout_ms(action))
 
-    async def _run(self, words: tuple[str, ...], environment: dict[str, str], timeout_ms: int) -> CallEnd:
+    async def _run(self, argv: tuple[str, ...], environment: dict[str, str], timeout_ms: int) -> CallEnd:
         """Run the agent or a Pacemaker shim in the sandbox."""
         assert self._sandbox is not None
         program = Program(
-            arguments=words,
+            arguments=argv,
             environment=environment,
             user="root",
             allow_new_privileges=True,  # many agents start their service with `su`
@@ -418,7 +418,7 @@ def _make_type(provider: str, name: str, metadata: AgentMetadata) -> type[OcfAge
     manifest = Manifest(
         name=f"{TYPE_PREFIX}{provider}:{name}",
         display_name=f"OCF agent {name}",
-        description=metadata.words,
+        description=metadata.description,
         properties=(
             *map(_property, metadata.parameters),
             *(_limit_property(action, metadata.timeout_ms(action)) for action in LIMITS),
@@ -473,7 +473,7 @@ def _promote_property(actions: frozenset[str], default: object) -> tuple[Propert
 
 def _property(parameter: Parameter) -> PropertyDefinition:
     """Return the property for a parameter. Declared types are unreliable, so every value is passed as a string."""
-    words = parameter.words or "no description"
+    words = parameter.description or "no description"
     return PropertyDefinition(
         name=parameter.name,
         kind=PropertyKind.STRING,

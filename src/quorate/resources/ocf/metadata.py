@@ -37,7 +37,7 @@ class Parameter(LocalValue):
     """One parameter of an agent. `default` is informational: the agent applies it itself."""
 
     name: str
-    words: str
+    description: str
     required: bool
     default: str
     choices: tuple[str, ...]
@@ -46,7 +46,7 @@ class Parameter(LocalValue):
 class AgentMetadata(LocalValue):
     """The parsed output of an agent's `meta-data` action."""
 
-    words: str
+    description: str
     parameters: tuple[Parameter, ...]
     limits_ms: tuple[tuple[str, int], ...]
     """The advised timeout of each action. For `monitor`, the longest one."""
@@ -118,7 +118,7 @@ def read_metadata(text: bytes, place: str) -> AgentMetadata:
             depth = action.get("depth", "0")
             depths.add(int(depth) if depth.isdecimal() else 0)
     return AgentMetadata(
-        words=_text(root.find("shortdesc")) or _text(root.find("longdesc")),
+        description=_text(root.find("shortdesc")) or _text(root.find("longdesc")),
         parameters=tuple(_parameter(one) for one in root.iter("parameter") if one.get("name")),
         limits_ms=tuple(sorted(limits_ms.items())),
         depths=tuple(sorted(depths)),
@@ -132,7 +132,7 @@ def _parameter(element: ET.Element) -> Parameter:
     options = content.iter("option") if content is not None else ()
     return Parameter(
         name=element.get("name", ""),
-        words=_text(element.find("shortdesc")) or _text(element.find("longdesc")),
+        description=_text(element.find("shortdesc")) or _text(element.find("longdesc")),
         required=element.get("required", "0").lower() in {"1", "true", "yes"} and not default,
         default=default,
         choices=tuple(value for option in options if (value := option.get("value"))),

@@ -296,8 +296,8 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     async def _query_score(self) -> int | None:
         """Return the promotion score that the agent has set for this node. Return None if there is none."""
-        words = (str(PACEMAKER / "crm_master"), "-l", "reboot", "-G", "-q")
-        end = await self._run(words, await self._environment("monitor", 0), SHIM_TIMEOUT_MS)
+        argv = (str(PACEMAKER / "crm_master"), "-l", "reboot", "-G", "-q")
+        end = await self._run(argv, await self._environment("monitor", 0), SHIM_TIMEOUT_MS)
         text = end.output.strip()
         if end.exit_code != 0:
             return None

@@ -155,8 +155,8 @@ class Changes:
 
     async def _load(self, wanted: Settings) -> None:
         tried = replace(wanted, data_folder=self._server.settings.data_folder)
-        words, environment = trial_program(tried, Path(self._server.program))
-        fault = static_errors(tried) or fault_in((await self._server.run(*words, environment=environment)).output)
+        argv, environment = trial_program(tried, Path(self._server.program))
+        fault = static_errors(tried) or fault_in((await self._server.run(*argv, environment=environment)).output)
         self.problem = fault and f"it keeps its previous settings, because PostgreSQL refuses the new ones: {fault}"
         if not fault:
             self._server.settings, _ = while_running(self._server.settings, wanted)

@@ -197,8 +197,8 @@ class Rebuilder:
         await self._unlock("standby.signal")  # after a crash, pg_rewind starts a server
         if not (await self._server.control_data()).has_checkpoint:
             await self._recover()  # otherwise pg_rewind would compare an earlier timeline
-        words = ("--target-pgdata", settings.data_folder, "--source-server", source, "--config-file", file)
-        end = await self._run("copying the differences", "pg_rewind", *words)
+        arguments = ("--target-pgdata", settings.data_folder, "--source-server", source, "--config-file", file)
+        end = await self._run("copying the differences", "pg_rewind", *arguments)
         if end.exit_code != 0:
             return f"the differences cannot be copied ({end.text})"
         # pg_rewind compares only timelines. If it finds nothing to do, the WAL records that recovery has just written
@@ -237,10 +237,19 @@ class Rebuilder:
         detail, settings = f"copying all data of {primary.node}", self._server.settings
         await self._empty(detail, directories)
         log = ("--waldir", settings.wal_folder) if settings.wal_folder else ()
-        words = ("--pgdata", settings.data_folder, *log, "--checkpoint", "fast", "--no-password", "--dbname", source)
+        arguments = (
+            "--pgdata",
+            settings.data_folder,
+            *log,
+            "--checkpoint",
+            "fast",
+            "--no-password",
+            "--dbname",
+            source,
+        )
         watch = start_task(self._poll_progress(primary, detail), "progress of a copy")
         try:
-            end = await self._run(detail, "pg_basebackup", *words)
+            end = await self._run(detail, "pg_basebackup", *arguments)
         finally:
             watch.cancel()
         if end.exit_code != 0:

@@ -35,8 +35,8 @@ class FullDisk:
         """Raise ResourceFailed if another replica should take over. Otherwise report the full disk."""
         if has_successor and self._step == "works":
             self._step = "has_failed"
-            raise ResourceFailed(self._words)
-        self._context.report_failure("embedded", self._words)
+            raise ResourceFailed(self._message)
+        self._context.report_failure("embedded", self._message)
 
     async def before_start(self) -> None:
         """Raise CannotComeOnlineHere on the first start after the failure, so that the group fails over.
@@ -45,7 +45,7 @@ class FullDisk:
         """
         if self._step == "has_failed" and await self._is_full():
             self._step = "has_refused"
-            raise CannotComeOnlineHere(self._words)
+            raise CannotComeOnlineHere(self._message)
         self.end_leaving()
 
     async def is_leaving(self) -> bool:
@@ -66,7 +66,7 @@ class FullDisk:
         return False
 
     @property
-    def _words(self) -> str:
+    def _message(self) -> str:
         directory = self._server.settings.data_folder
         return (
             f"the disk with {directory} is full, so clients cannot write; delete other files there, or enlarge the disk"

@@ -30,7 +30,7 @@ def earlier_history(history: str, timeline: int) -> str:
 
     For an ancestor, this is its real history. Any other timeline becomes an empty branch.
     """
-    lines = (line for line in history.splitlines() if (words := line.split()) and words[0].isdigit())
+    lines = (line for line in history.splitlines() if (fields := line.split()) and fields[0].isdigit())
     return "\n".join(f"{line}\n" for line in lines if int(line.split()[0]) < timeline)
 
 

@@ -207,5 +207,7 @@ def read_primary(rows: list[Row]) -> PrimaryState | None:
             int(name[:8], 16): (int(name[8:16], 16) << 32) + int(name[16:], 16) * int(file_bytes)
             for name in oldest.split()
         },
-        earlier={int(words[0]): log_place(words[1]) for words in branches if len(words) > 1 and words[0].isdigit()},
+        earlier={
+            int(fields[0]): log_place(fields[1]) for fields in branches if len(fields) > 1 and fields[0].isdigit()
+        },
     )

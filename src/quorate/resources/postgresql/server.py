@@ -160,11 +160,11 @@ class Server:
         own = fixed_values(settings, syncs_slots=self.syncs_slots)
         values = {**own, **server_values(settings, str(self._directory)), **self.raised_limits}
         fixed = (f"--{name}={value}" for name, value in values.items())
-        words = shell_command(START, *arguments, *server, *fixed)
+        argv = shell_command(START, *arguments, *server, *fixed)
         self._ended.clear()
         variables = {"PG_OOM_ADJUST_FILE": "/proc/self/oom_score_adj"}
         program = Program(
-            arguments=words, environment=variables, user=settings.user, uses_cluster=False, oom_score_adj=OOM_SCORE_ADJ
+            arguments=argv, environment=variables, user=settings.user, uses_cluster=False, oom_score_adj=OOM_SCORE_ADJ
         )
         end = await self._call(program, CALL_TIMEOUT_MS)
         if end.exit_code != 0:
@@ -211,8 +211,8 @@ class Server:
     async def _standby_limits(self) -> tuple[Mapping[str, int], Mapping[str, int]]:
         """Return the limits that a standby needs to replay its WAL, and those that exceed the configured ones."""
         needed = (await self.control_data()).limits
-        words = (self.program, self.settings.data_folder, str(self._directory / MAIN), *LIMITS)
-        end = await self.run(*shell_command(READ_SETTINGS, *words))
+        argv = (self.program, self.settings.data_folder, str(self._directory / MAIN), *LIMITS)
+        end = await self.run(*shell_command(READ_SETTINGS, *argv))
         if end.exit_code != 0:
             return needed, {}  # the configuration is invalid, and the start will report why
         configured = dict(zip(LIMITS, map(int, end.output.split()), strict=True))
@@ -316,10 +316,10 @@ class Server:
         limit_ms: int = CALL_TIMEOUT_MS,
     ) -> CallEnd:
         """Run a PostgreSQL utility, or a program at an absolute path, and wait for it to exit."""
-        words = (str(self._programs() / program), *arguments)
+        argv = (str(self._programs() / program), *arguments)
         variables = {"LC_ALL": "C", **(environment or {})}
         return await self._call(
-            Program(arguments=words, environment=variables, user=self.settings.user, uses_cluster=False), limit_ms
+            Program(arguments=argv, environment=variables, user=self.settings.user, uses_cluster=False), limit_ms
         )
 
     async def control_data(self) -> ControlData:

@@ -104,7 +104,7 @@ async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...
         user = pwd.getpwnam(settings.user)
     except KeyError:
         return ()
-    words, environment = trial_program(settings, server)
+    argv, environment = trial_program(settings, server)
     environment |= {"PATH": "/usr/bin:/bin", "LC_ALL": "C"}
 
     async def run(*words: str, **variables: str) -> tuple[bool, str]:
@@ -115,7 +115,7 @@ async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...
         end = await program.run()
         return end.status == 0, end.output.decode(errors="replace")
 
-    fault = static_errors(settings) or fault_in((await run(*words))[1])
+    fault = static_errors(settings) or fault_in((await run(*argv))[1])
     if settings.initdb_options and not fault:  # with --show, initdb only parses its options
         works, output = await run(str(server.with_name("initdb")), *settings.initdb_options, "--show", "--pgdata=/")
         fault = "" if works else output.partition("\n")[0].removeprefix(f"{server.parent}/")

@@ -130,8 +130,8 @@ class Server:
         self.is_secured, self.follows_plain = await self._prepare(), False
         self._credentials = credentials = await self._current_credentials()
         await self.files.write(self.settings.user, credentials, self._own_password)
-        words = shell_command(START, self.settings.data_folder, DROPPED)
-        end = await self._call(words, CONFIGURATION=self._configuration(credentials))
+        argv = shell_command(START, self.settings.data_folder, DROPPED)
+        end = await self._call(argv, CONFIGURATION=self._configuration(credentials))
         if end.exit_code != 0:
             raise ResourceFailed(f"Redis was not started: {end.text}")
         assert self._sandbox is not None
@@ -271,8 +271,8 @@ class Server:
         options = ("-s", SOCKET, "--user", CLUSTER_USER, *(("-x",) if secret else ()))
         return await self._run_client((*options, *command), self._own_password, secret)
 
-    async def _run_client(self, words: tuple[str, ...], password: str, secret: str = "") -> str:
-        call = shell_command(SEND, self.settings.data_folder, *words)
+    async def _run_client(self, arguments: tuple[str, ...], password: str, secret: str = "") -> str:
+        call = shell_command(SEND, self.settings.data_folder, *arguments)
         end = await self._call(call, REDISCLI_AUTH=password, LAST_WORD=secret)
         if end.exit_code != 0:
             raise CommandFailed(end.text)
@@ -367,8 +367,8 @@ class Server:
         with contextlib.suppress(ResourceFailed):  # the server has exited, and the next call retries
             await self.files.remove()
 
-    async def _call(self, words: tuple[str, ...], **environment: str) -> CallEnd:
-        program = Program(arguments=words, environment=environment, user=self.settings.user, uses_cluster=False)
+    async def _call(self, argv: tuple[str, ...], **environment: str) -> CallEnd:
+        program = Program(arguments=argv, environment=environment, user=self.settings.user, uses_cluster=False)
         try:
             if self._sandbox is None:
                 self._sandbox = await self._context.processes.open_sandbox(self._on_empty)

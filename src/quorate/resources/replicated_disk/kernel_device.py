@@ -108,8 +108,8 @@ class KernelDevice(Device):
             await self._change_metadata("create-md")
         await self._change_metadata("write-dev-uuid", f"{identity:016X}")
 
-    async def _change_metadata(self, *words: str) -> None:
-        await self._long("drbdmeta", "--force", self._minor, "v08", await self._disk(), "internal", *words)
+    async def _change_metadata(self, *argv: str) -> None:
+        await self._long("drbdmeta", "--force", self._minor, "v08", await self._disk(), "internal", *argv)
 
     async def _disk(self) -> str:
         return await self._context.mounts.find(self._settings.device)
@@ -228,7 +228,7 @@ class KernelDevice(Device):
     async def disconnect(self) -> None:
         try:
             if (status := self.status()) is not None and not status.is_silent:
-                await run(drbd.SETUP, *drbd.disconnect_words(self._settings.minor))
+                await run(drbd.SETUP, *drbd.disconnect_arguments(self._settings.minor))
         except ResourceFailed:  # DRBD drops the connection itself if the peer has a different secret
             if (status := self.status()) is not None and not status.is_silent:
                 raise
@@ -261,8 +261,8 @@ class KernelDevice(Device):
     async def pause(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
-    async def _long(self, *words: str) -> None:
-        await wait_with_progress(self._context, f"waiting for {words[0]}", run(*words, timeout_s=LONG_TIMEOUT_S))
+    async def _long(self, *argv: str) -> None:
+        await wait_with_progress(self._context, f"waiting for {argv[0]}", run(*argv, timeout_s=LONG_TIMEOUT_S))
 
 
 OTHER_USER: Final = "is in use; set another minor. To take over an existing device, stop it first"
@@ -324,15 +324,15 @@ def _read_end(disk: str, flags: int = 0) -> Content:
         os.close(opened)
 
 
-async def run(*words: str, timeout_s: float = PROGRAM_TIMEOUT_S) -> str:
+async def run(*argv: str, timeout_s: float = PROGRAM_TIMEOUT_S) -> str:
     """Run a system program, and return its output. Raises ResourceProblem."""
-    program, path = Path(words[0]).name, {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
+    program, path = Path(argv[0]).name, {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     try:
-        ended = await ChildProgram(words, timeout_s=timeout_s, environment=path, must_die=True).run()
+        ended = await ChildProgram(argv, timeout_s=timeout_s, environment=path, must_die=True).run()
     except FileNotFoundError:
         package = {"mkfs.xfs": "xfsprogs", "mkfs.ext4": "e2fsprogs", "modprobe": "kmod"}.get(program, "drbd-utils")
         raise CannotComeOnlineHere(f"the program {program} is missing: {install_step(package)}") from None
     if ended.status != 0:
-        said = " ".join(ended.errors.decode(errors="replace").split()) or ended.words
-        raise ResourceFailed(f"{program} {words[1]} has failed: {said}")
+        said = " ".join(ended.errors.decode(errors="replace").split()) or ended.summary
+        raise ResourceFailed(f"{program} {argv[1]} has failed: {said}")
     return ended.output.decode(errors="replace")

@@ -101,12 +101,12 @@ class DiskReplica(ReplicatedType):
             status = self.device.status()
         if status is not None and status.is_primary and status.has_disk:
             return status
-        words = "the device is not primary any more"
+        reason = "the device is not primary any more"
         if status is not None and not status.has_disk:
-            words = hang or f"the disk {self.read_settings(Settings).device} has failed; see dmesg"
+            reason = hang or f"the disk {self.read_settings(Settings).device} has failed; see dmesg"
             await self._note_failed_disk(status)
-        self.context.report_failure("general", words)
-        raise ResourceFailed(words)
+        self.context.report_failure("general", reason)
+        raise ResourceFailed(reason)
 
     async def _note_failed_disk(self, status: Status) -> None:
         """Invalidate the position, unless this is the only up-to-date disk, which cannot have missed a write."""

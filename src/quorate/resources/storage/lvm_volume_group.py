@@ -252,18 +252,18 @@ class LvmVolumeGroup(ResourceType):
             )
         return msgspec.json.decode(end.output, type=_FullReport).report[0]
 
-    async def _change(self, command: Literal["vgchange", "lvchange"], *words: str, previous_id: str = "") -> None:
+    async def _change(self, command: Literal["vgchange", "lvchange"], *arguments: str, previous_id: str = "") -> None:
         """Run an LVM command under this node's system ID. Raise ResourceFailed."""
         settings = f'global/system_id_source="lvmlocal" local/system_id="{self._own_id}" activation/monitoring=0'
         if previous_id:
             settings += f' local/extra_system_ids=["{previous_id}"]'
-        end = await self._call(command, "--config", settings, *words, with_errors=True)
+        end = await self._call(command, "--config", settings, *arguments, with_errors=True)
         if end.exit_code != 0:
-            raise ResourceFailed(f"{command} {' '.join(words)} {end.words}: {' '.join(end.output.split())}")
+            raise ResourceFailed(f"{command} {' '.join(arguments)} {end.words}: {' '.join(end.output.split())}")
 
-    async def _call(self, *words: str, with_errors: bool = False) -> CallEnd:
+    async def _call(self, *arguments: str, with_errors: bool = False) -> CallEnd:
         """Run LVM in a temporary sandbox, which is killed if the lease expires."""
         program = Program(
-            arguments=shell_command(LVM if with_errors else QUIET_LVM, *words), user="", uses_cluster=False
+            arguments=shell_command(LVM if with_errors else QUIET_LVM, *arguments), user="", uses_cluster=False
         )
         return await call_alone(self.context, program, CALL_TIMEOUT_MS)

@@ -73,7 +73,7 @@ def new_receiver_dialog(here: str, form: Form) -> Dialog:
     wanted = _typed(form, NewAlertReceiver(name=form.get("name", "").strip(), way="mail"))
     target = wanted.target or ("-" if "url" in wanted.secrets else "TARGET")
     options = _options(wanted, NewAlertReceiver(name="", way=wanted.way, target=wanted.target))
-    words = ("quorate", "alert", "create", wanted.name or "NAME", f"--{wanted.way}", target, *options)
+    argv = ("quorate", "alert", "create", wanted.name or "NAME", f"--{wanted.way}", target, *options)
     return Dialog(
         title="Add a receiver of alerts",
         name="",
@@ -81,7 +81,7 @@ def new_receiver_dialog(here: str, form: Form) -> Dialog:
         path="/v1/alert-receivers",
         here=here,
         back="/alerts",
-        command=shlex.join(words),
+        command=shlex.join(argv),
         section="settings",
         body=wanted,
         fields=(Field("name", "Name", wanted.name), *_fields(wanted)),

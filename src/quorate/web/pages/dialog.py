@@ -22,7 +22,7 @@ from quorate.web.pages.settings import (
     by_section,
     command_to_set,
     definition_of,
-    in_words,
+    format_setting,
     label,
     read_value,
     section_of,
@@ -231,12 +231,12 @@ def settings_dialog(here: str, kind: str, name: str, known: Sequence[PropertyVie
 
 def typed_settings(kind: str, known: Sequence[PropertyView], form: Form) -> dict[str, str]:
     """Return the text in each setting's field."""
-    return {one.name: form.get(SETTING + one.name, in_words(kind, one.name, one.value)) for one in known}
+    return {one.name: form.get(SETTING + one.name, format_setting(kind, one.name, one.value)) for one in known}
 
 
 def changed_settings(kind: str, known: Sequence[PropertyView], texts: Mapping[str, str]) -> dict[str, str]:
     """Return the texts that differ from the current values."""
-    return {one.name: texts[one.name] for one in known if texts[one.name] != in_words(kind, one.name, one.value)}
+    return {one.name: texts[one.name] for one in known if texts[one.name] != format_setting(kind, one.name, one.value)}
 
 
 def setting_field(kind: str, known: PropertyView, text: str) -> Field:
@@ -249,7 +249,7 @@ def setting_field(kind: str, known: PropertyView, text: str) -> Field:
             choices = named
         elif high != NEVER_MS:
             limits = f"{amount_text(low, known.unit)} to {amount_text(high, known.unit)}"
-    default = in_words(kind, known.name, known.default)
+    default = format_setting(kind, known.name, known.default)
     return Field(
         SETTING + known.name,
         label(known.name),
@@ -291,7 +291,7 @@ def undo_path(summary: ClusterSummary, past: PastChangeView) -> str:
 def revert_dialog(here: str, past: PastChangeView, form: Form) -> Dialog:
     """Return the dialog that reverts a past change."""
     force = form.get("force") == "yes"
-    words = ("quorate", "history", "revert", str(past.revision), *(("--force",) if force else ()))
+    argv = ("quorate", "history", "revert", str(past.revision), *(("--force",) if force else ()))
     return Dialog(
         title="Take back {}",
         name=f"change {past.revision}",
@@ -299,7 +299,7 @@ def revert_dialog(here: str, past: PastChangeView, form: Form) -> Dialog:
         path=f"/v1/history/{past.revision}/revert",
         here=here,
         back="/changes",
-        command=shlex.join(words),
+        command=shlex.join(argv),
         section="changes",
         body={"force": force},
         fields=(

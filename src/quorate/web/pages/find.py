@@ -12,7 +12,7 @@ from quorate.output.actions import ACTIONS, Kind
 from quorate.schema.objects import ClusterStatus
 from quorate.schema.properties import PropertyView
 
-WORDS: Final = {
+VERB_ALIASES: Final = {
     **{(kind, "online"): "start" for kind in ("groups", "resources")},
     **{(kind, "offline"): "stop" for kind in ("groups", "resources")},
     ("groups", "delete"): "destroy",
@@ -90,7 +90,7 @@ def find_act(status: ClusterStatus, text: str) -> str:
     acts = [word.casefold() for word in words if word.casefold() not in objects]
     if not named or not acts:
         return ""
-    acts = [WORDS.get((named[0].kind, act), act) for act in acts]
+    acts = [VERB_ALIASES.get((named[0].kind, act), act) for act in acts]
     verb = next((act for act in (" ".join(acts), acts[0], acts[-1]) if (named[0].kind, act) in ACTIONS), "")
     if (acts[0] == "drain" and len(named) > 1) or verb == "move":
         target = next((f"?to={quote(found.name)}" for found in named[1:] if found.kind == "nodes"), "")

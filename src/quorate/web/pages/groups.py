@@ -98,7 +98,7 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
         if (shown != "unserved" or not is_served(group))
         and (shown != "at-risk" or group.name in risky)
         and (shown != "moved" or _has_moved(summary, group))
-        and any(wanted in word.casefold() for word in _words(group))
+        and any(wanted in word.casefold() for word in _search_terms(group))
     ]
     # If all groups on this page have been deleted, show the last remaining ones.
     following = [group for group in found if group.name > after] or found[-MAX_ROWS:]
@@ -148,7 +148,7 @@ def _summary(groups: Iterable[GroupView], at_risk: int) -> str:
     return "; ".join(parts)
 
 
-def _words(group: GroupView) -> Iterable[str]:
+def _search_terms(group: GroupView) -> Iterable[str]:
     return group.name, group.owner, group.state, *group.virtual_ips, *(resource.type for resource in group.resources)
 
 

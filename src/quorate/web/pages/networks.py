@@ -88,7 +88,7 @@ def networks_page(summary: ClusterSummary, found: PathMatrix, params: Mapping[st
         len(clean) == len(made),
         tuple(_row(one, order) for one in summary.status.networks),
         made,
-        _in_words(chosen, found) if chosen is not None else None,
+        _path_details(chosen, found) if chosen is not None else None,
     )
 
 
@@ -155,7 +155,7 @@ def _cell(path: PathView | None, *, own: bool) -> Cell:
     return Cell("good", f"{path.round_trip_us / 1000:.2f}" if path.round_trip_us >= 0 else "heard")
 
 
-def _in_words(path: PathView, found: PathMatrix) -> OnePath:
+def _path_details(path: PathView, found: PathMatrix) -> OnePath:
     """Describe one direction of a path, and what its packet loss means for the two nodes."""
     pair = {path.hearer, path.sender}
     others = [one for one in found.paths if {one.hearer, one.sender} == pair and one.network != path.network]

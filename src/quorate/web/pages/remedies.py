@@ -88,9 +88,9 @@ def remedy_of(text: str) -> Remedy:
     return Remedy(f"{capitalized(words)}.", tuple(dict.fromkeys(buttons)))
 
 
-def _button(words: Sequence[str]) -> Button | None:
+def _button(argv: Sequence[str]) -> Button | None:
     """Return the button that is equivalent to a command, or None if there is none."""
-    match words:
+    match argv:
         case ["explain", noun, name] | [noun, "show", name] if noun in _KINDS:
             return see(_KINDS[noun], name)
         case ["what-if", "--node-loss", name]:
@@ -111,7 +111,7 @@ def _button(words: Sequence[str]) -> Button | None:
             return _act(_KINDS[noun], name, acts.get(f"{verb} {flag}", ""), options)
         case [noun, verb, name, *options] if noun in _KINDS:
             return _act(_KINDS[noun], name, verb, options)
-    return next((button for start, button in _FIXED.items() if tuple(words[: len(start)]) == start), None)
+    return next((button for start, button in _FIXED.items() if tuple(argv[: len(start)]) == start), None)
 
 
 _FIXED: Final[Mapping[tuple[str, ...], Button]] = {

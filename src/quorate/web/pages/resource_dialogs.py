@@ -31,7 +31,7 @@ def new_resource_dialog(here: str, group: str, types: tuple[str, ...], chosen: T
         key: value for key, value in _given(chosen, form, {}).items() if value is not None
     }
     depends = ("--depends-on", needs) if needs else ()
-    words = ("quorate", "resource", "create", name, "--group", group, "--type", type_name, *_options(given), *depends)
+    argv = ("quorate", "resource", "create", name, "--group", group, "--type", type_name, *_options(given), *depends)
     fields = (
         Field("name", "Name", name),
         Field(
@@ -51,7 +51,7 @@ def new_resource_dialog(here: str, group: str, types: tuple[str, ...], chosen: T
         path="/v1/resources",
         here=here,
         back=f"/groups/{quote(group)}",
-        command=shlex.join(words),
+        command=shlex.join(argv),
         section="groups",
         body=NewResource(name=name, group=group, type=type_name, properties=given, depends_on=needs),
         fields=fields,
@@ -83,7 +83,7 @@ def change_resource_dialog(
     only_on = [word for name in owners for word in ("--possible-owner", name)]
     fields = _fields(chosen, form, current)
     changes_owners = owners != resource.possible_owners
-    words = (
+    argv = (
         "quorate",
         "resource",
         "set",
@@ -99,7 +99,7 @@ def change_resource_dialog(
         path=f"/v1/resources/{quote(resource.full_name, safe='')}",
         here=here,
         back=f"/resources/{quote(resource.full_name, safe='')}",
-        command=shlex.join((*words, *(only_on if changes_owners else ()))),
+        command=shlex.join((*argv, *(only_on if changes_owners else ()))),
         section="groups",
         body=ResourceChange(
             properties=given,

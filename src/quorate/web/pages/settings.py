@@ -110,7 +110,7 @@ def definition_of(kind: str, name: str) -> PropertyDefinition | None:
     return find_common(CLASSES[kind].settable, name) if kind in CLASSES else None
 
 
-def in_words(kind: str, name: str, value: PropertyValue) -> str:
+def format_setting(kind: str, name: str, value: PropertyValue) -> str:
     """Format a setting's value as users type it, such as `1 h` or `never`."""
     definition = definition_of(kind, name)
     return shown_value(value if definition is None else with_unit(definition, value))
@@ -143,7 +143,7 @@ def by_section(settings: Iterable[PropertyView]) -> list[PropertyView]:
 
 def setting_row(kind: str, one: PropertyView) -> SettingRow:
     """Return the table row for one setting of an object of this kind."""
-    value, default = (in_words(kind, one.name, value) or "none" for value in (one.effective, one.default))
+    value, default = (format_setting(kind, one.name, value) or "none" for value in (one.effective, one.default))
     return SettingRow(
         one.name, label(one.name), value, default if one.source == "set" else "", one.words, one.read_only
     )
@@ -162,7 +162,7 @@ def value_changes(objects: Iterable[ObjectChange]) -> tuple[ValueChanges, ...]:
     """Format the previous and new values of a past change."""
 
     def text(one: ObjectChange, name: str, value: PropertyValue) -> str:
-        return in_words(one.kind, name, value) or "none"
+        return format_setting(one.kind, name, value) or "none"
 
     return tuple(
         ValueChanges(

@@ -87,8 +87,8 @@ async def fill_gaps(repository: Repository, log: PrimaryLog, backup: Backup) -> 
     for directory, names in groupby(needed, lambda name: name[:16]):
         archived = {name[:24] for name in await repository.archived(backup.database, directory) if name[24:25] == "-"}
         for name in sorted({*names} - archived):
-            words = (repository.settings.data_folder, name, str(begin_of(name, log.file_bytes)))
-            end = await repository.shell(PUSH, repository.starter, *words)
+            arguments = (repository.settings.data_folder, name, str(begin_of(name, log.file_bytes)))
+            end = await repository.shell(PUSH, repository.starter, *arguments)
             if end.exit_code not in {0, GONE}:
                 raise ResourceFailed(f"{name} cannot be archived: {end.text}")
             lost += [name] * (end.exit_code == GONE)

@@ -76,10 +76,15 @@ class Recovery:
     async def restore_files(self, tablespaces: Mapping[int, str]) -> None:
         """Restore the backup's files. `tablespaces` remaps its tablespaces to other directories."""
         settings = self._settings
-        words = [f"--set={self._backup.shown.name}", f"--pg1-path={settings.data_folder}", "--type=none", "--no-delta"]
-        words += [f"--tablespace-map={number}={directory}" for number, directory in tablespaces.items()]
-        words += [f"--link-map=pg_wal={settings.wal_folder}"] if settings.wal_folder else []
-        await self._repository.run("--repo=1", *words, "restore", limit_ms=LONG_TIMEOUT_MS)
+        arguments = [
+            f"--set={self._backup.shown.name}",
+            f"--pg1-path={settings.data_folder}",
+            "--type=none",
+            "--no-delta",
+        ]
+        arguments += [f"--tablespace-map={number}={directory}" for number, directory in tablespaces.items()]
+        arguments += [f"--link-map=pg_wal={settings.wal_folder}"] if settings.wal_folder else []
+        await self._repository.run("--repo=1", *arguments, "restore", limit_ms=LONG_TIMEOUT_MS)
 
     async def apply_log(self, target: RestoreTarget, history: History, must_reach: int = 0) -> Recovered:
         """Replay the archive along `history` up to the target.
@@ -110,8 +115,8 @@ class Recovery:
         if to_end and end < must_reach:
             before = f"; restore to a time before {time_text(last_s)}" if last_s else ""
             raise ResourceFailed(f"the archive has a gap at {file_of(timeline, end, file_bytes)}{before}")
-        words = (file_of(timeline, end, file_bytes), str(end % file_bytes), str(file_bytes))
-        cut = await self._repository.shell(CUT, self._settings.data_folder, *words)
+        arguments = (file_of(timeline, end, file_bytes), str(end % file_bytes), str(file_bytes))
+        cut = await self._repository.shell(CUT, self._settings.data_folder, *arguments)
         if cut.exit_code != 0:
             raise ResourceFailed(f"the WAL after the target cannot be cut off: {cut.text}")
         next_s = _time_after(r"stopping before \w+ of transaction \d+, time", said)
@@ -119,8 +124,8 @@ class Recovery:
 
     async def read_all(self) -> None:
         """Start the restored database without network or archiving, and read all tables. It is unusable afterwards."""
-        words = (str(self._programs), self._settings.data_folder, SESSION_OPTIONS, *self._options(_ISOLATED))
-        end = await self._repository.shell(READ_ALL, *words, timeout_ms=LONG_TIMEOUT_MS, has_network=False)
+        arguments = (str(self._programs), self._settings.data_folder, SESSION_OPTIONS, *self._options(_ISOLATED))
+        end = await self._repository.shell(READ_ALL, *arguments, timeout_ms=LONG_TIMEOUT_MS, has_network=False)
         if end.exit_code != 0:
             raise ResourceFailed(f"the restored database cannot be read: {end.text}")
 
@@ -144,9 +149,11 @@ class Recovery:
             # A numeric timeline needs a history file, which version 1.0.0 did not add to a new repository.
             "recovery_target_timeline": "current" if timeline == self._backup.shown.timeline else str(timeline),
         }
-        words = (*self._options(values), f"--recovery_target_{stop}")
+        arguments = (*self._options(values), f"--recovery_target_{stop}")
         server = str(self._programs / "postgres")
-        end = await self._repository.shell(RECOVER, server, settings.data_folder, *words, timeout_ms=LONG_TIMEOUT_MS)
+        end = await self._repository.shell(
+            RECOVER, server, settings.data_folder, *arguments, timeout_ms=LONG_TIMEOUT_MS
+        )
         return end.output
 
     async def _end(self) -> tuple[int, int, int]:
@@ -159,6 +166,6 @@ class Recovery:
         return int(timeline), log_place(place), int(values["Bytes per WAL segment"])
 
 
-def _time_after(words: str, messages: str) -> float:
-    found = re.search(rf"{words} (\d\S+ \S+)", messages)
+def _time_after(pattern: str, messages: str) -> float:
+    found = re.search(rf"{pattern} (\d\S+ \S+)", messages)
     return datetime.fromisoformat(found[1]).timestamp() if found else 0.0

@@ -143,8 +143,8 @@ class Repository:
         )
         programs = settings.program_folder or self._directories.programs  # a node without data has no bindir yet
         variables = (f"PATH={programs}:{PROGRAM_PATH}", f"PGOPTIONS={SESSION_OPTIONS}")
-        words = shlex.join(("env", *variables, "pgbackrest", f"--stanza={stanza}"))
-        starter = f'exec {words} --config="${{QUORATE_PGBACKREST:-{run}/{CONFIGURATION}}}" "$@"\n'
+        argv = shlex.join(("env", *variables, "pgbackrest", f"--stanza={stanza}"))
+        starter = f'exec {argv} --config="${{QUORATE_PGBACKREST:-{run}/{CONFIGURATION}}}" "$@"\n'
         return {
             CONFIGURATION: "\n".join(("[global]", *lines, *own, "")),
             _OVERFLOW: "\n".join(("[global]", "repo1-path=/dev/null", *limit, *own, "")) if limit else "",
@@ -152,9 +152,9 @@ class Repository:
             ARCHIVE_SCRIPT: ARCHIVE,
         }
 
-    async def run(self, *words: str, limit_ms: int = SHORT_TIMEOUT_MS) -> str:
+    async def run(self, *argv: str, limit_ms: int = SHORT_TIMEOUT_MS) -> str:
         """Run a pgBackRest command, and return its output."""
-        end = await self.shell(PACKED, self.starter, *words, timeout_ms=limit_ms)
+        end = await self.shell(PACKED, self.starter, *argv, timeout_ms=limit_ms)
         if end.exit_code != 0:
             before, mark, error = end.text.partition("ERROR: ")
             is_missing = not mark and "pgbackrest" in before and "No such file" in before
@@ -168,9 +168,9 @@ class Repository:
         self, script: ShellScript, *arguments: str, timeout_ms: int = SHORT_TIMEOUT_MS, has_network: bool = True
     ) -> CallEnd:
         """Run a shell script as the server's user."""
-        words = shell_command(script, *arguments)
+        argv = shell_command(script, *arguments)
         program = Program(
-            arguments=words,
+            arguments=argv,
             environment={"LC_ALL": "C"},
             user=self.settings.user,
             uses_cluster=False,
