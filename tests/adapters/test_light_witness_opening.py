@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.adapters.pki import make_authority
+from quorate.adapters.pki import create_ca
 from quorate.adapters.quorum_storage.light_witnesses import open_light_witness
 from quorate.adapters.quorum_storage.witness_credentials import Credentials, read_credentials
 from quorate.adapters.quorum_storage.witness_objects import Objects
@@ -61,7 +61,7 @@ def test_credentials_are_empty_if_the_file_names_none(path: Path, content: str) 
 
 def test_credentials_include_the_certificates_of_the_named_ca_file(path: Path) -> None:
     authority = path.with_name("authority.pem")
-    authority.write_bytes(certificate := make_authority("a store").certificate)
+    authority.write_bytes(certificate := create_ca("a store").certificate)
     write(path, f'[s3]\nca_file = "{authority}"')
     assert read_credentials(path, "s3") == Credentials(ca=certificate)
 

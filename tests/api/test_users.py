@@ -134,7 +134,7 @@ async def test_certificate_signed_with_a_stolen_authority_key_is_refused_by_ever
 async def test_certificate_of_a_foreign_authority_ends_the_connection(network: Network) -> None:
     key = pki.make_key()
     certificate = pki.sign_user(
-        pki.make_authority("test user authority"), pki.make_request(key, "eve"), "eve", 4_000_000_000
+        pki.create_ca("test user authority"), pki.make_request(key, "eve"), "eve", 4_000_000_000
     )
     async with network.client(write(network.root / "eve", certificate, key)) as http:
         with pytest.raises(httpx2.TransportError):

@@ -51,7 +51,7 @@ from quorate.model.resources.workload import GroupSpec
 from quorate.model.secret import Secret, fence_binding
 from quorate.node.config import settings
 from quorate.node.config.paths import FilePaths
-from quorate.node.keys.certificate_signer import JoiningAuthority
+from quorate.node.keys.certificate_signer import CertificateSigner
 from quorate.node.sentinel.holdings import HandleRegistry
 from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotOpen
 from quorate.ports.store import Compacted
@@ -115,7 +115,7 @@ def ask(request: bytes) -> None:
         sent.append(message)
 
     async def answer() -> None:
-        world = NodeInMemory(JoiningAuthority(FilePaths(Path("/nowhere"))))
+        world = NodeInMemory(CertificateSigner(FilePaths(Path("/nowhere"))))
         follows = asyncio.create_task(world.follow())
         await world.populate()
         await world.put((f"{keys.SPEC_GROUP}g", GroupSpec(id="g", name="web")))

@@ -12,7 +12,7 @@ import pytest
 from quorate.files import key_names
 from quorate.model.shared_keys import NodeKeys
 from quorate.node.keys import key_files
-from quorate.resource_host.facilities.authority import DerivedAuthority
+from quorate.resource_host.facilities.authority import DerivedCa
 from quorate.sdk.authority import Credentials, NoCredentials
 
 FIRST = key_files.first_keys(key_files.make_keys("c", 1))
@@ -23,7 +23,7 @@ def key_file(held: NodeKeys) -> bytes:
 
 
 async def credentials(node: str, held: NodeKeys = FIRST, resource_id: str = "db") -> Credentials:
-    return await DerivedAuthority(resource_id, node, lambda: key_file(held)).credentials("replica")
+    return await DerivedCa(resource_id, node, lambda: key_file(held)).credentials("replica")
 
 
 def connects(directory: Path, server: Credentials, client: Credentials) -> bool:
@@ -73,7 +73,7 @@ async def test_replicas_connect_at_each_step_of_a_key_replacement_and_then_refus
 
 async def test_credentials_change_only_with_the_keys_and_damaged_keys_give_none(tmp_path: Path) -> None:
     file = tmp_path / "keys"
-    authority = DerivedAuthority("db", "n1", file.read_bytes)
+    authority = DerivedCa("db", "n1", file.read_bytes)
     with pytest.raises(NoCredentials, match="cannot be read"):
         await authority.credentials("replica")
     file.write_bytes(key_file(FIRST))

@@ -159,14 +159,14 @@ async def test_strangers_get_no_data_and_no_password_from_replicas(replicas: Rep
     assert await ask(1, CHECK) == "\n"
     assert await ask(1, "SHOW quorate.name_prefix") == "quorate:\n", "standbys of versions 1.0 and 1.1 ask for it"
     await ask(1, "ALTER ROLE quorate_replication PASSWORD 'known'")
-    foreign = signed(replicas.directory / "foreign", pki.make_authority("other"), "quorate_replication")
+    foreign = signed(replicas.directory / "foreign", pki.create_ca("other"), "quorate_replication")
     for way in ("", "sslmode=disable", "sslmode=disable replication=true", f"sslcert={foreign} sslkey={foreign}"):
         assert await refusal(f"{ROLE} password=known {way}")
 
     await first.acknowledge_by(("n2",), 1)
     await check_key_replacement(replicas)
     await first.offline()
-    await check_false_primaries(replicas, signed(replicas.directory / "false", pki.make_authority("other"), "server"))
+    await check_false_primaries(replicas, signed(replicas.directory / "false", pki.create_ca("other"), "server"))
 
 
 async def test_user_with_the_right_to_replicate_does_not_replace_a_replica(replicas: Replicas) -> None:
@@ -216,7 +216,7 @@ async def test_clients_that_never_log_in_do_not_delay_a_stop(replicas: Replicas)
 
 
 async def test_clients_keep_the_certificates_of_the_administrator_and_replicas_stay_safe(replicas: Replicas) -> None:
-    first, second, directory, site = replicas[1], replicas[2], replicas.directory, pki.make_authority("site")
+    first, second, directory, site = replicas[1], replicas[2], replicas.directory, pki.create_ca("site")
     server, authority = (
         signed(directory / "server", site, "server", "postgres"),
         give(directory / "site", site.certificate),
@@ -243,7 +243,7 @@ async def test_clients_keep_the_certificates_of_the_administrator_and_replicas_s
     assert "certificate" in await refusal(f"{ROLE} sslmode=require password={second._logins.credentials.passwords[0]}")
 
     # A changed list of authorities counts without a restart. ALTER SYSTEM does not count, and the status says so.
-    other = pki.make_authority("other")
+    other = pki.create_ca("other")
     give(authority, site.certificate + other.certificate + pki.empty_revocation_list(other))
 
     async def is_accepted() -> bool:

@@ -30,7 +30,7 @@ from real_nodes.redis_replicas import (
     three_replicas,
 )
 
-from quorate.resource_host.facilities.authority import DerivedAuthority
+from quorate.resource_host.facilities.authority import DerivedCa
 from quorate.resources.redis import changeover
 from quorate.resources.redis.resource import Redis
 from quorate.resources.redis.server import NO_TLS, SECURED
@@ -141,7 +141,7 @@ async def test_listener_and_impostor_get_neither_data_nor_a_password(
     assert not [text for text in (PASSWORD, b"AUTH", b" secret") if text in heard]
 
     # The impostor has a certificate of the same cluster, for another resource.
-    other = await DerivedAuthority("other", "n1", lambda: KEY).credentials("quorate_replica")
+    other = await DerivedCa("other", "n1", lambda: KEY).credentials("quorate_replica")
     (tmp_path / "other.pem").write_text(other.certificate + other.key)
     tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     tls.load_cert_chain(tmp_path / "other.pem")

@@ -29,7 +29,7 @@ from quorate.files.paths import fsync_directory, make_folder
 from quorate.model.base import LocalValue
 from quorate.model.shared_keys import certificates
 
-AUTHORITY_DAYS: Final = 20 * 365
+CA_DAYS: Final = 20 * 365
 NODE_DAYS: Final = 10 * 365
 CLUSTER_DAYS: Final = 800
 """Some browsers accept no server certificate that is valid for more than 825 days."""
@@ -55,28 +55,28 @@ class Issued(LocalValue):
     key: bytes
 
 
-def make_authority(common_name: str) -> Issued:
+def create_ca(common_name: str) -> Issued:
     """Create a self-signed CA that cannot sign intermediate CAs."""
-    return _authority(ec.generate_private_key(ec.SECP256R1()), common_name, _for_days(AUTHORITY_DAYS))
+    return _self_sign(ec.generate_private_key(ec.SECP256R1()), common_name, _for_days(CA_DAYS))
 
 
-def derive_authority(seed: bytes, common_name: str) -> Issued:
+def derive_ca(seed: bytes, common_name: str) -> Issued:
     """Derive a resource's CA from a seed. The same 32 random bytes give the same key on every node."""
-    return _authority(_derive_key(seed), common_name, ALWAYS)
+    return _self_sign(_derive_key(seed), common_name, ALWAYS)
 
 
-def derive_replica(authority: Issued, seed: bytes, common_name: str, node: str) -> Issued:
+def derive_replica(ca: Issued, seed: bytes, common_name: str, node: str) -> Issued:
     """Derive the server and client certificate, and the key, of one node's replica."""
     key, usage = _derive_key(seed), [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
     subject = _subject(node, NameOID.COMMON_NAME, common_name)
-    return Issued(_sign_leaf(authority, key.public_key(), subject, ALWAYS, usage, None), _key_pem(key))
+    return Issued(_sign_leaf(ca, key.public_key(), subject, ALWAYS, usage, None), _key_pem(key))
 
 
-def empty_revocation_list(authority: Issued) -> bytes:
+def empty_revocation_list(ca: Issued) -> bytes:
     """Return an empty CRL signed by the CA."""
-    issuer = x509.load_pem_x509_certificate(authority.certificate).subject
+    issuer = x509.load_pem_x509_certificate(ca.certificate).subject
     builder = x509.CertificateRevocationListBuilder().issuer_name(issuer).last_update(ALWAYS[0]).next_update(ALWAYS[1])
-    return builder.sign(_load_key(authority.key), hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
+    return builder.sign(_load_key(ca.key), hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
 
 
 def _derive_key(seed: bytes) -> ec.EllipticCurvePrivateKey:
@@ -84,7 +84,7 @@ def _derive_key(seed: bytes) -> ec.EllipticCurvePrivateKey:
     return ec.derive_private_key((int.from_bytes(seed, "big") >> 1) + 1, ec.SECP256R1())
 
 
-def _authority(key: ec.EllipticCurvePrivateKey, common_name: str, valid: _Validity) -> Issued:
+def _self_sign(key: ec.EllipticCurvePrivateKey, common_name: str, valid: _Validity) -> Issued:
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common_name)])
     builder = (
         _builder(name, name, key.public_key(), valid)
@@ -95,18 +95,18 @@ def _authority(key: ec.EllipticCurvePrivateKey, common_name: str, valid: _Validi
     return Issued(_pem(builder.sign(key, hashes.SHA256())), _key_pem(key))
 
 
-def read_authority(directory: Path, certificate: str, key: str) -> Issued:
+def load_ca(directory: Path, certificate: str, key: str) -> Issued:
     """Load the signing CA from its certificate and key files. Raises OSError and ValueError."""
-    return signing_authority((directory / certificate).read_text(), (directory / key).read_bytes())
+    return select_signing_ca((directory / certificate).read_text(), (directory / key).read_bytes())
 
 
-def signing_authority(authorities: str, key: bytes) -> Issued:
-    """Return the CA in the bundle `authorities` that matches the key. Raises ValueError if none does.
+def select_signing_ca(ca_bundle: str, key: bytes) -> Issued:
+    """Return the CA in the bundle `ca_bundle` that matches the key. Raises ValueError if none does.
 
     The others are trusted, but issue no certificates. After an interrupted key rotation, the key of the first
     certificate can be missing.
     """
-    for certificate in certificates(authorities):
+    for certificate in certificates(ca_bundle):
         if matches(certificate.encode(), key):
             return Issued(certificate.encode(), key)
     raise ValueError("no CA has this key")
@@ -131,9 +131,7 @@ def request_key_hash(request: bytes) -> str:
     return digest.finalize().hex()
 
 
-def sign_node(
-    authority: Issued, request: bytes, common_name: str, host_names: Iterable[str], unit: str = NODE_UNIT
-) -> bytes:
+def sign_node(ca: Issued, request: bytes, common_name: str, host_names: Iterable[str], unit: str = NODE_UNIT) -> bytes:
     """Issue a node's certificate for `host_names` (IP addresses and DNS names). Raises BadRequest.
 
     The node uses it as server, client and etcd peer. Only the public key is taken from the CSR.
@@ -146,17 +144,17 @@ def sign_node(
     # etcd 3.4 treats a client certificate's CN as an etcd user, and logs a warning for every request through its
     # gateway. So the node name goes into another attribute (and the SANs).
     subject = _subject(unit, NameOID.PSEUDONYM, common_name)
-    return _sign_leaf(authority, public, subject, _for_days(NODE_DAYS), usage, alternatives)
+    return _sign_leaf(ca, public, subject, _for_days(NODE_DAYS), usage, alternatives)
 
 
-def sign_cluster(authority: Issued, key: bytes, host_names: Iterable[str]) -> bytes:
+def sign_cluster(ca: Issued, key: bytes, host_names: Iterable[str]) -> bytes:
     """Issue the server certificate for the cluster's own address, valid for `host_names`.
 
     It does not allow client authentication, so etcd does not accept it.
     """
     usage, subject = [ExtendedKeyUsageOID.SERVER_AUTH], _subject(CLUSTER_UNIT, NameOID.PSEUDONYM, "cluster")
     alternatives = x509.SubjectAlternativeName([_general_name(host_name) for host_name in host_names])
-    return _sign_leaf(authority, _load_key(key).public_key(), subject, _for_days(CLUSTER_DAYS), usage, alternatives)
+    return _sign_leaf(ca, _load_key(key).public_key(), subject, _for_days(CLUSTER_DAYS), usage, alternatives)
 
 
 def belong_together(certificate: bytes, key: bytes) -> bool:
@@ -172,11 +170,11 @@ def belong_together(certificate: bytes, key: bytes) -> bool:
     return public.public_bytes(*form) == private.public_key().public_bytes(*form)
 
 
-def sign_user(authority: Issued, request: bytes, common_name: str, expires_s: int) -> bytes:
+def sign_user(ca: Issued, request: bytes, common_name: str, expires_s: int) -> bytes:
     """Issue a user's client certificate for the API. Raises BadRequest."""
     valid, usage = _until(dt.datetime.fromtimestamp(expires_s, dt.UTC)), [ExtendedKeyUsageOID.CLIENT_AUTH]
     subject = _subject(USER_UNIT, NameOID.COMMON_NAME, common_name)
-    return _sign_leaf(authority, _requested_key(request), subject, valid, usage, None)
+    return _sign_leaf(ca, _requested_key(request), subject, valid, usage, None)
 
 
 def matches(certificate: bytes, key: bytes) -> bool:
@@ -230,15 +228,15 @@ def _subject(unit: str, attribute: x509.ObjectIdentifier, name: str) -> x509.Nam
 
 
 def _sign_leaf(
-    authority: Issued,
+    ca: Issued,
     public: ec.EllipticCurvePublicKey,
     subject: x509.Name,
     valid: _Validity,
     usage: list[x509.ObjectIdentifier],
     alternatives: x509.SubjectAlternativeName | None,
 ) -> bytes:
-    signer = x509.load_pem_x509_certificate(authority.certificate)
-    key = _load_key(authority.key)
+    signer = x509.load_pem_x509_certificate(ca.certificate)
+    key = _load_key(ca.key)
     builder = (
         _builder(subject, signer.subject, public, valid)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)

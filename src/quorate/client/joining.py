@@ -31,7 +31,7 @@ RETRY_DELAY_S: Final = 1.0
 """The delay between attempts to join, in seconds, if this machine tried too soon after an eviction."""
 
 
-class _UnknownAuthority(OSError):
+class _UnknownCa(OSError):
     """Raised if the responding node belongs to another cluster, or if its cluster has newer keys than the token."""
 
 
@@ -60,19 +60,19 @@ def _send(token: JoinToken, path: str, request: Value, response_type: type[V]) -
     join the evicted node, and reveal the token's secret to it.
     """
     with ThreadPoolExecutor(len(token.endpoints) or 1) as threads:
-        found = list(threads.map(partial(_find_authority, token.fingerprint), token.endpoints))
+        found = list(threads.map(partial(_find_ca, token.fingerprint), token.endpoints))
     results = tuple(zip(token.endpoints, found, strict=True))
     why = [f"{host}:{port}: {problem}" for (host, port), problem in results if isinstance(problem, OSError)]
-    if any(isinstance(one, _UnknownAuthority) for one in found):
+    if any(isinstance(one, _UnknownCa) for one in found):
         command = "quorate token create" + (" --witness" if response_type is WitnessResponse else "")
         raise NoConnection([error("token_outdated", where="token", problems="; ".join(why), command=command)])
-    for (host, port), authority in results:
-        if isinstance(authority, OSError):
+    for (host, port), ca in results:
+        if isinstance(ca, OSError):
             continue
         url = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.sslsocket_class = TlsSocket
-        context.load_verify_locations(cadata=authority)
+        context.load_verify_locations(cadata=ca)
         try:
             return post_once(url, context, path, request, response_type, server_name=NODE_CERTIFICATE_NAME)
         except NoConnection as problem:
@@ -85,15 +85,15 @@ def _send(token: JoinToken, path: str, request: Value, response_type: type[V]) -
     raise NoConnection([error("no_node_answers", problems="; ".join(why))])
 
 
-def _find_authority(fingerprint: bytes, endpoint: tuple[str, int]) -> str | OSError:
+def _find_ca(fingerprint: bytes, endpoint: tuple[str, int]) -> str | OSError:
     """Return the CA certificate of one node, or the reason why there is none that matches the token."""
     try:
-        return _pinned_authority(*endpoint, fingerprint)
+        return _pinned_ca(*endpoint, fingerprint)
     except OSError as problem:
         return problem
 
 
-def _pinned_authority(host: str, port: int, fingerprint: bytes) -> str:
+def _pinned_ca(host: str, port: int, fingerprint: bytes) -> str:
     """Return the node CA's certificate, if the server presents one with this fingerprint.
 
     This connection is not trusted. It only fetches the certificate against which the next connection is verified.
@@ -111,7 +111,7 @@ def _pinned_authority(host: str, port: int, fingerprint: bytes) -> str:
         if hashlib.sha256(certificate).digest() == fingerprint:
             _require_valid_now((chain[0], certificate))
             return ssl.DER_cert_to_PEM_cert(certificate)
-    raise _UnknownAuthority("its certificate does not match the token")
+    raise _UnknownCa("its certificate does not match the token")
 
 
 def _require_valid_now(certificates: tuple[bytes, ...]) -> None:

@@ -32,7 +32,7 @@ from quorate.model.versions import RELEASE
 from quorate.ports.secret_keys import SecretKeys
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.addresses import HostedAddresses
-from quorate.resource_host.facilities.authority import DerivedAuthority
+from quorate.resource_host.facilities.authority import DerivedCa
 from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.facilities.mounts import HostedMounts
 from quorate.resource_host.facilities.of_resource import Facilities
@@ -258,7 +258,7 @@ class Runner:
         )
         self._ends[resource_id] = (processes.end_all, units.end_all, mounts.end_all, addresses.end_all)
         reservations = HostedReservations(resource_id, lease_is_valid, log_output)
-        authority = DerivedAuthority(resource_id, instance.spec.node, self._settings.heartbeat_keys.read_bytes)
+        authority = DerivedCa(resource_id, instance.spec.node, self._settings.heartbeat_keys.read_bytes)
         return Facilities(processes, addresses, units, mounts, reservations, HostedValues(send_request), authority)
 
     def catch_up(self) -> None:

@@ -176,7 +176,7 @@ async def test_certificate_of_the_site_stays_and_its_problems_are_reported(world
 
 
 def test_certificate_and_key_of_different_pairs_do_not_belong_together() -> None:
-    first, second = pki.make_authority("first"), pki.make_authority("second")
+    first, second = pki.create_ca("first"), pki.create_ca("second")
     assert pki.belong_together(first.certificate, first.key)
     assert not pki.belong_together(first.certificate, second.key)
     assert not pki.belong_together(b"no certificate", first.key)

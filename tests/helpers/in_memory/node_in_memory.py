@@ -45,7 +45,7 @@ from quorate.model.users import RoleName, UserCertificate
 from quorate.model.versions import RELEASE
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.witness_log import SeenWitnessLog
-from quorate.node.keys.certificate_signer import JoiningAuthority, make_credentials, node_files
+from quorate.node.keys.certificate_signer import CertificateSigner, make_credentials, node_files
 from quorate.node.keys.key_files import first_keys, make_keys
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.service.support_data import SupportData
@@ -63,7 +63,7 @@ from quorate.wire.host_channel import ControlAnswer, Json
 class NodeInMemory:
     """Implements Context with twins. Use it from one event loop."""
 
-    signer: JoiningAuthority
+    signer: CertificateSigner
     node: int = 1
     engine: MemoryStore = field(default_factory=MemoryStore)
     view: ClusterView = field(default_factory=ClusterView)
@@ -289,7 +289,7 @@ def make_pki(file_paths: FilePaths, node: int = 1) -> pki.Issued:
     request = pki.make_request(key, f"node{node}").decode()
     credentials = make_credentials(first_keys(make_keys("test", 1)), request, node_spec(node))
     pki.write_files(file_paths.pki, node_files(credentials, key))
-    return pki.read_authority(file_paths.pki, key_names.USER_CA, key_names.USER_CA_KEY)
+    return pki.load_ca(file_paths.pki, key_names.USER_CA, key_names.USER_CA_KEY)
 
 
 @contextlib.asynccontextmanager
@@ -298,7 +298,7 @@ async def faces_world(root: Path, nodes: int = 3) -> AsyncIterator[NodeInMemory]
     file_paths = FilePaths(root)
     make_pki(file_paths)
     certificate = ssl.PEM_cert_to_DER_cert((file_paths.pki / key_names.NODE).read_text())
-    world = NodeInMemory(JoiningAuthority(file_paths), public_key=read_certificate(certificate).key_hash)
+    world = NodeInMemory(CertificateSigner(file_paths), public_key=read_certificate(certificate).key_hash)
     replica_task = asyncio.create_task(world.follow())
     try:
         if nodes:

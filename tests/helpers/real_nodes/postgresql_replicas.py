@@ -16,7 +16,7 @@ from servers.postgresql_programs import PROGRAM_DIRECTORY, PROGRAMS, VERSION
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
-from quorate.resource_host.facilities.authority import DerivedAuthority
+from quorate.resource_host.facilities.authority import DerivedCa
 from quorate.resources.postgresql.manifest import MANIFEST, Settings
 from quorate.resources.postgresql.resource import Postgresql
 from quorate.sdk.memory import MemoryContext, MemoryValues, World
@@ -48,7 +48,7 @@ def postgresql(node: int, directory: Path, **properties: PropertyValue) -> Postg
 def use_keys(replica: Postgresql, *keys: bytes) -> None:
     """Give a node these shared keys. It uses the first one, and accepts all."""
     assert isinstance(replica.context, MemoryContext)
-    replica.context.authority = DerivedAuthority("db", replica.context.node, lambda: b"".join(keys))
+    replica.context.authority = DerivedCa("db", replica.context.node, lambda: b"".join(keys))
 
 
 class Replicas:

@@ -17,7 +17,7 @@ from real_nodes.hosted_processes import hosted_processes
 from quorate.files.key_names import HEARTBEAT_KEY_BYTES
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
-from quorate.resource_host.facilities.authority import DerivedAuthority
+from quorate.resource_host.facilities.authority import DerivedCa
 from quorate.resources.redis.access import CLUSTER_USER
 from quorate.resources.redis.manifest import MANIFEST
 from quorate.resources.redis.resource import Redis
@@ -50,7 +50,7 @@ def redis(node: int, directory: Path, **properties: PropertyValue) -> Redis:
 def give_keys(replica: Redis, keys: bytes) -> None:
     """Give a node these keys of the cluster. It uses the first one, and accepts all."""
     assert isinstance(replica.context, MemoryContext)
-    replica.context.authority = DerivedAuthority("test", replica.context.node, lambda: keys)
+    replica.context.authority = DerivedCa("test", replica.context.node, lambda: keys)
 
 
 def at(node: int) -> Replica:

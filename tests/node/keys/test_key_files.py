@@ -110,7 +110,7 @@ def test_users_can_connect_at_every_step_of_a_key_replacement_even_after_a_crash
         before, after = list(key_files.key_files(earlier).items()), list(key_files.key_files(later).items())
         for count in range(len(after) + 1):
             write_files(directory, before, after[:count])
-            signs = pki.read_authority(directory, key_names.USER_CA, key_names.USER_CA_KEY)
+            signs = pki.load_ca(directory, key_names.USER_CA, key_names.USER_CA_KEY)
             issued[signs] = issued.get(signs) or pki.sign_user(signs, request, "ann", 4_000_000_000)
         for held in (before, after):
             write_files(directory, held)

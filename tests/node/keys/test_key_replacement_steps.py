@@ -21,7 +21,7 @@ from quorate.model.membership import MemberRecord
 from quorate.model.nodes import EvictedNode, NodeSpec
 from quorate.model.shared_keys import KeyChange, KeyStatus, certificates
 from quorate.node.keys import key_files
-from quorate.node.keys.certificate_renewal import AUTHORITY_WARN_DAYS, CertificateRenewalTask
+from quorate.node.keys.certificate_renewal import CA_WARN_DAYS, CertificateRenewalTask
 from quorate.node.keys.key_replacement import FETCH_ANYWAY_EVERY, KeyReplacementTask
 from quorate.node.setup.join import load_or_make_key
 from quorate.schema.cluster import KeysResponse
@@ -239,7 +239,7 @@ async def test_node_warns_before_the_authorities_expire_until_their_keys_are_rep
 ) -> None:
     async with faces_world(tmp_path / "world") as world:
         with monkeypatch.context() as constants:
-            constants.setattr(pki, "AUTHORITY_DAYS", AUTHORITY_WARN_DAYS)
+            constants.setattr(pki, "CA_DAYS", CA_WARN_DAYS)
             nodes = Nodes(world, tmp_path)
         certificate = CertificateRenewalTask(nodes.contexts[1], lambda: None)
         await certificate.check()
@@ -255,7 +255,7 @@ async def test_node_warns_before_the_authorities_expire_until_their_keys_are_rep
 async def test_both_authorities_are_replaced_even_if_every_service_crashes_after_each_step(nodes: Nodes) -> None:
     """An evicted machine still has the old keys of both authorities."""
     stolen = [
-        pki.read_authority(nodes.directories[3], *files)
+        pki.load_ca(nodes.directories[3], *files)
         for files in ((key_names.NODE_CA, key_names.NODE_CA_KEY), (key_names.USER_CA, key_names.USER_CA_KEY))
     ]
     nodes.crashes = set()
@@ -266,7 +266,7 @@ async def test_both_authorities_are_replaced_even_if_every_service_crashes_after
     }
     for directory in nodes.directories.values():
         (accepted,) = certificates((directory / key_names.NODE_CA).read_text())
-        users = pki.read_authority(directory, key_names.USER_CA, key_names.USER_CA_KEY)
+        users = pki.load_ca(directory, key_names.USER_CA, key_names.USER_CA_KEY)
         assert not {accepted, users.certificate.decode()} & {one.certificate.decode() for one in stolen}
-        assert users == pki.read_authority(nodes.directories[1], key_names.USER_CA, key_names.USER_CA_KEY)
+        assert users == pki.load_ca(nodes.directories[1], key_names.USER_CA, key_names.USER_CA_KEY)
         assert users.key != stolen[1].key

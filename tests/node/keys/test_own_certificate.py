@@ -108,7 +108,7 @@ async def test_running_node_shows_its_new_certificate(tmp_path: Path) -> None:
         try:
             before = await _shown(server.ports[0])
             authority = pki.Issued(
-                paths.node_authority.read_bytes(), (FilePaths(tmp_path).pki / key_names.NODE_CA_KEY).read_bytes()
+                paths.node_ca.read_bytes(), (FilePaths(tmp_path).pki / key_names.NODE_CA_KEY).read_bytes()
             )
             renewed = pki.sign_node(
                 authority, pki.make_request(paths.key.read_bytes(), "node1"), "node1", ["127.0.0.1"]

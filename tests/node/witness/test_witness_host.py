@@ -35,7 +35,7 @@ from quorate.model.quorum.witness_host import EnrolledWitness, WitnessedNode, Wi
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.witness_log import SeenWitnessLog
 from quorate.node.keys.certificate_renewal import RENEW_DAYS
-from quorate.node.keys.certificate_signer import JoiningAuthority
+from quorate.node.keys.certificate_signer import CertificateSigner
 from quorate.node.quorum.witness_check import WitnessCheck
 from quorate.node.setup import join_witness
 from quorate.node.witness import witness_host
@@ -55,7 +55,7 @@ def joined(root: Path) -> WitnessDirectory:
         make_pki(FilePaths(root))
     key = pki.make_key()
     request = pki.make_request(key, "third").decode()
-    certificate, authority, _ = JoiningAuthority(FilePaths(root)).witness_keys(request, "third", HERE)
+    certificate, authority, _ = CertificateSigner(FilePaths(root)).witness_keys(request, "third", HERE)
     directory = WitnessDirectory(witness_root(FilePaths(root)) / "c")
     files = {key_names.NODE_CA: authority.encode(), key_names.NODE: certificate.encode(), key_names.NODE_KEY: key}
     pki.write_files(directory.pki, files)

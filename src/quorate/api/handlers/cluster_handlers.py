@@ -49,7 +49,7 @@ async def who_am_i(call: Call[NoInput]) -> views.WhoAmI:
         certificate_renews=known is not None and known.record.is_renewable,
         endpoints=users.endpoints(call.context.view),
         servers=users.servers(call.context.view),
-        authority=call.context.signer.node_authority() if known is not None else "",
+        authority=call.context.signer.node_ca() if known is not None else "",
         time_s=call.context.wall_time_s(),
         lease_over=report is not None and report.lease_until <= report.now,
     )

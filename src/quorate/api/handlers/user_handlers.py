@@ -94,10 +94,10 @@ def _console_addresses(context: Context) -> tuple[str, ...]:
 
 def _signed(context: Context, record: UserCertificate, request: str) -> IssuedCertificate:
     view = context.view
-    certificate, authority = context.signer.user_certificate(request, record.name, record.expires_s)
+    certificate, ca = context.signer.user_certificate(request, record.name, record.expires_s)
     return IssuedCertificate(
         certificate=certificate,
-        authority=authority,
+        authority=ca,
         cluster=view.cluster.record.name if view.cluster is not None else "",
         servers=users.servers(view),
         endpoints=users.endpoints(view),

@@ -38,8 +38,8 @@ class TlsPaths(LocalValue):
 
     certificate: Path
     key: Path
-    node_authority: Path
-    user_authority: Path
+    node_ca: Path
+    user_ca: Path
 
     @staticmethod
     def in_directory(pki: Path) -> TlsPaths:
@@ -56,8 +56,8 @@ def server_context(paths: TlsPaths) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.load_cert_chain(paths.certificate, paths.key)
-    context.load_verify_locations(paths.user_authority)
-    context.load_verify_locations(paths.node_authority)
+    context.load_verify_locations(paths.user_ca)
+    context.load_verify_locations(paths.node_ca)
     context.verify_mode = ssl.CERT_OPTIONAL
     return context
 

@@ -121,8 +121,8 @@ class ApiServer:
         if self._tls is not None and self._paths is not None:
             self._tls.load_cert_chain(self._paths.certificate, self._paths.key)
             for context in filter(None, (self._tls, self._cluster_tls)):
-                context.load_verify_locations(self._paths.user_authority)
-                context.load_verify_locations(self._paths.node_authority)
+                context.load_verify_locations(self._paths.user_ca)
+                context.load_verify_locations(self._paths.node_ca)
 
     async def listen_for_cluster(self, endpoints: Iterable[tuple[str, int]], certificate: Path, key: Path) -> None:
         """Listen on the cluster's virtual IPs with the shared certificate. Raises OSError.

@@ -167,7 +167,7 @@ class Signer(Protocol):
     def fingerprint(self) -> bytes:
         """Return the SHA-256 hash of the node CA's certificate."""
 
-    def node_authority(self) -> str:
+    def node_ca(self) -> str:
         """Return the node CA's certificates in PEM format. Clients verify the nodes against them."""
 
     def request_key_hash(self, certificate_request: str) -> str | None:

@@ -14,7 +14,7 @@ from quorate.lab.type_check.trial_cluster import NODE, TrialCluster
 from quorate.model.resources.properties import PropertyValue
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.addresses import HostedAddresses
-from quorate.resource_host.facilities.authority import DerivedAuthority
+from quorate.resource_host.facilities.authority import DerivedCa
 from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.facilities.mounts import HostedMounts
 from quorate.resource_host.facilities.processes import HostedProcesses
@@ -59,7 +59,7 @@ class LabContext(RecordingContext):
         )
         self.stored_values = HostedValues(self._cluster.handle)
         key = os.urandom(HEARTBEAT_KEY_BYTES)
-        self.authority = DerivedAuthority(self.resource_id, NODE, lambda: key)
+        self.authority = DerivedCa(self.resource_id, NODE, lambda: key)
         self.reservations = HostedReservations(self.resource_id, self._lease_is_valid, self.lines.append)
 
     def _lease_is_valid(self) -> bool:

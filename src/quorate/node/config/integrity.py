@@ -30,12 +30,12 @@ def check_files(file_paths: FilePaths, identity: Identity, saved: SavedCluster) 
     found += _check_heartbeat_key(file_paths.heartbeat_key)
     found += _check_secret_keys(file_paths.secret_keys)
     pki = file_paths.pki
-    found += _check_authority(pki / key_names.NODE_CA)
+    found += _check_ca(pki / key_names.NODE_CA)
     found += _check_pair(pki / key_names.NODE, pki / key_names.NODE_KEY)
     if (pki / key_names.API).exists():
         found += _check_pair(pki / key_names.API, pki / key_names.API_KEY)
     if (pki / key_names.USER_CA).exists():
-        found += _check_authority(pki / key_names.USER_CA)
+        found += _check_ca(pki / key_names.USER_CA)
     return tuple(found)
 
 
@@ -58,7 +58,7 @@ def _check_secret_keys(path: Path) -> list[Problem]:
     return []
 
 
-def _check_authority(path: Path) -> list[Problem]:
+def _check_ca(path: Path) -> list[Problem]:
     try:
         ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(path)
     except (OSError, ssl.SSLError) as problem:

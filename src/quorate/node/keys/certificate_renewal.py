@@ -27,9 +27,9 @@ from quorate.runtime.threads import in_thread
 if TYPE_CHECKING:
     from quorate.node.context import NodeContext
 
-AUTHORITIES: Final = ("node-ca.pem", "user-ca.pem")
+CA_FILES: Final = ("node-ca.pem", "user-ca.pem")
 RENEW_DAYS: Final = 60
-AUTHORITY_WARN_DAYS: Final = MAX_DAYS + 365
+CA_WARN_DAYS: Final = MAX_DAYS + 365
 """The node warns if a CA expires in fewer days than this.
 
 The CA must outlive the user certificates that it has signed, plus one year to replace it."""
@@ -100,7 +100,7 @@ class CertificateRenewalTask:
         spec = self._context.own_spec()
         try:
             if not renewal_reason(self._certificate, certificate_names(spec), dt.datetime.now(dt.UTC)):
-                self.problem = self._authority_problem()
+                self.problem = self._ca_problem()
                 return
             signing = await in_thread(importlib.import_module, "quorate.node.keys.own_certificate")
             reason = await in_thread(signing.renew_certificate, self._context.file_paths, always=False)
@@ -111,11 +111,11 @@ class CertificateRenewalTask:
         self.problem = None
         log.info("certificate", detail=f"the certificate of {with_kind(spec.name)} was renewed: {reason}")
 
-    def _authority_problem(self) -> Problem | None:
+    def _ca_problem(self) -> Problem | None:
         """Return a warning if a signing CA must be replaced. Raises OSError or ValueError if it is unreadable."""
-        trusted = [certificates((self._certificate.parent / name).read_text()) for name in AUTHORITIES]
+        trusted = [certificates((self._certificate.parent / name).read_text()) for name in CA_FILES]
         end = min(_read(signs).expires_at for signs, *_ in trusted)
-        if (end - dt.datetime.now(dt.UTC)).days >= AUTHORITY_WARN_DAYS:
+        if (end - dt.datetime.now(dt.UTC)).days >= CA_WARN_DAYS:
             return None
         return warning("authorities_expire", where="cluster", at=end.date())
 

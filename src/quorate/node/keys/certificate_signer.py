@@ -36,7 +36,7 @@ def node_files(credentials: Credentials, key: bytes) -> Mapping[str, bytes]:
     }
 
 
-class JoiningAuthority:
+class CertificateSigner:
     """Signs certificates with this cluster's CA keys."""
 
     def __init__(self, places: FilePaths) -> None:
@@ -74,11 +74,11 @@ class JoiningAuthority:
         """Sign a user's certificate. Return it and the node CA's certificates, both in PEM."""
         from quorate.adapters import pki
 
-        authority = pki.read_authority(self._file_paths.pki, key_names.USER_CA, key_names.USER_CA_KEY)
-        signed = pki.sign_user(authority, certificate_request.encode(), name, expires_s)
-        return signed.decode(), self.node_authority()
+        ca = pki.load_ca(self._file_paths.pki, key_names.USER_CA, key_names.USER_CA_KEY)
+        signed = pki.sign_user(ca, certificate_request.encode(), name, expires_s)
+        return signed.decode(), self.node_ca()
 
-    def node_authority(self) -> str:
+    def node_ca(self) -> str:
         """Return the node CA's certificates in PEM. Clients verify the nodes with them."""
         return (self._file_paths.pki / key_names.NODE_CA).read_text()
 
@@ -89,9 +89,9 @@ class JoiningAuthority:
         """
         from quorate.adapters import pki
 
-        authority = pki.read_authority(self._file_paths.pki, key_names.NODE_CA, key_names.NODE_CA_KEY)
+        ca = pki.load_ca(self._file_paths.pki, key_names.NODE_CA, key_names.NODE_CA_KEY)
         places = (address, "127.0.0.1", name)  # not localhost: that name is only in the certificates of nodes
-        signed = pki.sign_node(authority, certificate_request.encode(), name, places, pki.WITNESS_UNIT)
+        signed = pki.sign_node(ca, certificate_request.encode(), name, places, pki.WITNESS_UNIT)
         return (
             signed.decode(),
             (self._file_paths.pki / key_names.NODE_CA).read_text(),
@@ -106,15 +106,15 @@ def sign_for_cluster(pki_directory: Path, host_names: Iterable[str]) -> tuple[st
     """
     from quorate.adapters import pki
 
-    authority, key = pki.read_authority(pki_directory, key_names.NODE_CA, key_names.NODE_CA_KEY), pki.make_key()
-    certificate = pki.sign_cluster(authority, key, host_names)
-    return (certificate + authority.certificate).decode(), key.decode()
+    ca, key = pki.load_ca(pki_directory, key_names.NODE_CA, key_names.NODE_CA_KEY), pki.make_key()
+    certificate = pki.sign_cluster(ca, key, host_names)
+    return (certificate + ca.certificate).decode(), key.decode()
 
 
 def make_credentials(held: NodeKeys, certificate_request: str, node: NodeSpec) -> Credentials:
     """Return the certificate for a new node's key, together with the keys that all nodes share."""
     from quorate.adapters import pki
 
-    issuer = pki.signing_authority(held.node_authorities, held.node_authority_key.encode())
+    issuer = pki.select_signing_ca(held.node_authorities, held.node_authority_key.encode())
     certificate = issue_node_certificate(issuer, certificate_request.encode(), node).decode()
     return Credentials(certificate=certificate, keys=held)

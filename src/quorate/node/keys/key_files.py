@@ -32,7 +32,7 @@ def make_keys(cluster_id: str, number: int) -> SharedKeys:
     from quorate.adapters import pki, sealing
 
     short = f"{cluster_id[:8]} {number}"
-    nodes, users = pki.make_authority(f"Quorate nodes {short}"), pki.make_authority(f"Quorate users {short}")
+    nodes, users = pki.create_ca(f"Quorate nodes {short}"), pki.create_ca(f"Quorate users {short}")
     return SharedKeys(
         number=number,
         node_authority=nodes.certificate.decode(),
@@ -148,8 +148,8 @@ def is_complete(held: NodeKeys) -> bool:
     from quorate.adapters import pki
 
     try:
-        pki.signing_authority(held.node_authorities, held.node_authority_key.encode())
-        pki.signing_authority(held.user_authorities, held.user_authority_key.encode())
+        pki.select_signing_ca(held.node_authorities, held.node_authority_key.encode())
+        pki.select_signing_ca(held.user_authorities, held.user_authority_key.encode())
     except ValueError:
         return False
     return True
@@ -159,10 +159,10 @@ def write_keys(directory: Path, held: NodeKeys, own: NodeSpec) -> None:
     """Write the shared keys, and a new certificate for this node's own key. Raises OSError."""
     from quorate.adapters import pki
 
-    authority = pki.signing_authority(held.node_authorities, held.node_authority_key.encode())
+    ca = pki.select_signing_ca(held.node_authorities, held.node_authority_key.encode())
     request = pki.make_request((directory / key_names.NODE_KEY).read_bytes(), own.name)
-    certificate = issue_node_certificate(authority, request, own)
-    files = {key_names.API: certificate + authority.certificate, key_names.NODE: certificate, **key_files(held)}
+    certificate = issue_node_certificate(ca, request, own)
+    files = {key_names.API: certificate + ca.certificate, key_names.NODE: certificate, **key_files(held)}
     for name, content in files.items():
         path = directory / name
         if not path.exists() or path.read_bytes() != content:

@@ -17,8 +17,8 @@ def certificate_names(node: NodeSpec) -> tuple[str, ...]:
     return (node.fabric_address, *node.addresses.values(), *LOCAL_NAMES, node.name)
 
 
-def issue_node_certificate(authority: Issued, request: bytes, node: NodeSpec) -> bytes:
-    """Return a new certificate for the node, signed by `authority`."""
+def issue_node_certificate(ca: Issued, request: bytes, node: NodeSpec) -> bytes:
+    """Return a new certificate for the node, signed by `ca`."""
     from quorate.adapters import pki
 
-    return pki.sign_node(authority, request, node.name, certificate_names(node))
+    return pki.sign_node(ca, request, node.name, certificate_names(node))

@@ -32,10 +32,10 @@ def renew_certificate(file_paths: FilePaths, *, always: bool) -> str:
         reason = renewal_reason(file_paths.pki / key_names.NODE, certificate_names(spec), dt.datetime.now(dt.UTC))
         reason = reason or ("an operator requested it" if always else "")
         if reason:
-            authority = pki.read_authority(file_paths.pki, key_names.NODE_CA, key_names.NODE_CA_KEY)
+            ca = pki.load_ca(file_paths.pki, key_names.NODE_CA, key_names.NODE_CA_KEY)
             request = pki.make_request((file_paths.pki / key_names.NODE_KEY).read_bytes(), spec.name)
-            renewed = issue_node_certificate(authority, request, spec)
-            write_file(file_paths.pki / key_names.API, renewed + authority.certificate, mode=0o644)
+            renewed = issue_node_certificate(ca, request, spec)
+            write_file(file_paths.pki / key_names.API, renewed + ca.certificate, mode=0o644)
             write_file(file_paths.pki / key_names.NODE, renewed, mode=0o644)
     except (OSError, ValueError) as problem:
         where = str(file_paths.pki)

@@ -111,7 +111,7 @@ class QuorumResourceTask:
         self._progress = (0, 0)
         self._progress_at = 0.0
         self._leaving = False
-        self._authorities = ""
+        self._cached_ca_digest = ""
         self.witness = WitnessCheck(context.file_paths)
 
     @property
@@ -163,12 +163,12 @@ class QuorumResourceTask:
         except TimeoutError:
             log.warning("quorum resource", detail="no other node has taken the quorum storage over in time")
 
-    async def use_new_authorities(self, timeout_s: float) -> None:
+    async def reload_cas(self, timeout_s: float) -> None:
         """Restart the quorum storage's etcd member if it runs here, because etcd reads its CAs only at startup.
 
         This node keeps control of the storage. Wait up to `timeout_s` until the new member follows a leader.
         """
-        self._authorities = ""
+        self._cached_ca_digest = ""
         self._update_order()
         if not self.storage_status.runs:
             return
@@ -176,7 +176,7 @@ class QuorumResourceTask:
             async with asyncio.timeout(timeout_s):
                 while self.storage_status.controls_storage:
                     with contextlib.suppress(EtcdError):
-                        is_new = self.storage_status.authorities == self._authorities
+                        is_new = self.storage_status.authorities == self._cached_ca_digest
                         if is_new and (await self._context.etcd_client.status(self._member_url())).leader:
                             return
                     await asyncio.sleep(CONNECTION_RETRY_S)
@@ -185,13 +185,13 @@ class QuorumResourceTask:
         own = self._context.own_spec()
         return f"https://{own.fabric_address}:{own.quorum_client_port}"
 
-    def _accepted_authorities(self) -> str:
+    def _ca_digest(self) -> str:
         """Return a digest of the CA file that a member reads at startup."""
-        if not self._authorities:
+        if not self._cached_ca_digest:
             with contextlib.suppress(OSError):  # no member can start without this file
                 accepted = (self._context.file_paths.pki / "node-ca.pem").read_bytes()
-                self._authorities = hashlib.sha256(accepted).hexdigest()
-        return self._authorities
+                self._cached_ca_digest = hashlib.sha256(accepted).hexdigest()
+        return self._cached_ca_digest
 
     def _update_order(self) -> None:
         context, spec = self._context, self._context.quorum_spec
@@ -252,7 +252,7 @@ class QuorumResourceTask:
             argv=self._argv(own, spec),
             term=self._progress[0],
             index=self._progress[1],
-            authorities=self._accepted_authorities(),
+            authorities=self._ca_digest(),
         )
 
     def _argv(self, own: NodeSpec, spec: QuorumSpec) -> tuple[str, ...]:

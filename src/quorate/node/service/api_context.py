@@ -23,7 +23,7 @@ from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import StorageKind
 from quorate.node.context import NodeContext
 from quorate.node.etcd.witness_log import SeenWitnessLog
-from quorate.node.keys.certificate_signer import JoiningAuthority
+from quorate.node.keys.certificate_signer import CertificateSigner
 from quorate.node.log import log
 from quorate.node.quorum.light_config import light_problems
 from quorate.node.quorum.storage_check import quorum_storage_problems
@@ -88,7 +88,7 @@ class ApiContext:
         self._support = SupportData(context.file_paths, context.view, secret_keys, self.workers["logs"])
         self.read_log, self.read_resource_log = self._support.read_log, self._support.read_resource_log
         self.console_port = context.settings.console_port
-        self.signer = JoiningAuthority(context.file_paths)
+        self.signer = CertificateSigner(context.file_paths)
         self.event_bus: EventBus | None = None
         """The stream of cluster events. None until the API starts."""
 

@@ -117,7 +117,7 @@ class BackgroundTasks:
         self.shared_keys = KeyReplacementTask(
             context,
             listeners.fetch_keys,
-            KeyActivation(context, listeners.certificate_renewed, quorum.use_new_authorities).changed,
+            KeyActivation(context, listeners.certificate_renewed, quorum.reload_cas).changed,
             own_eviction.evicted,
             on_keys_ready,
         )

@@ -110,7 +110,7 @@ def create_cluster(
     progress.end(80)
     progress.start("write the files", options.node_name)
     found(file_paths, NodeInstallation(identity, saved, node_files(credentials, key), ports))
-    users = pki.signing_authority(held.user_authorities, held.user_authority_key.encode())
+    users = pki.select_signing_ca(held.user_authorities, held.user_authority_key.encode())
     administrator = pki.Issued(pki.sign_user(users, own_request, record.name, record.expires_s), own_key)
     warnings = _save_administrator(held.node_authorities, administrator, options.name, node)
     progress.end(100)
@@ -129,7 +129,7 @@ def _first_user() -> UserCertificate:
     )
 
 
-def _save_administrator(authority: str, administrator: pki.Issued, cluster: str, node: NodeSpec) -> tuple[Problem, ...]:
+def _save_administrator(ca: str, administrator: pki.Issued, cluster: str, node: NodeSpec) -> tuple[Problem, ...]:
     """Save a client context with which the cluster's creator can also administer it from other machines.
 
     Root on a node needs none.
@@ -140,7 +140,7 @@ def _save_administrator(authority: str, administrator: pki.Issued, cluster: str,
         endpoints=tuple(f"https://{_host(address)}:{node.api_port}" for address in node.addresses.values()),
         certificate=administrator.certificate.decode(),
         key=administrator.key.decode(),
-        authority=authority,
+        authority=ca,
     )
     try:
         save_profile(profile)

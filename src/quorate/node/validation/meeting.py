@@ -78,7 +78,7 @@ async def wait_for_machines(
 
 def _own_certificate() -> tuple[bytes, ssl.SSLContext]:
     """Return a new certificate in DER format, and a server TLS context that presents it."""
-    issued = pki.make_authority("quorate validate")
+    issued = pki.create_ca("quorate validate")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     with tempfile.TemporaryDirectory() as directory:

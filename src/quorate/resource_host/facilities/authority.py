@@ -17,7 +17,7 @@ from quorate.runtime.threads import in_thread
 from quorate.sdk.authority import Authority, Credentials, NoCredentials
 
 
-class DerivedAuthority(Authority):
+class DerivedCa(Authority):
     """One node's view of a resource's CA."""
 
     def __init__(self, resource_id: str, node: str, read_keys: Callable[[], bytes]) -> None:
@@ -46,7 +46,7 @@ class DerivedAuthority(Authority):
         starts = range(0, len(keys), HEARTBEAT_KEY_BYTES)
         roots = [hmac.digest(purpose, keys[at : at + HEARTBEAT_KEY_BYTES], "sha256") for at in starts]
         names = tuple(f"Quorate resource {_derive(root, 'name').hex()[:16]}" for root in roots)
-        made = [pki.derive_authority(_derive(root, "authority"), name) for root, name in zip(roots, names, strict=True)]
+        made = [pki.derive_ca(_derive(root, "authority"), name) for root, name in zip(roots, names, strict=True)]
         own = pki.derive_replica(made[0], _derive(roots[0], f"node {self._node}"), common_name, self._node)
         return Credentials(
             authorities="".join(authority.certificate.decode() for authority in made),

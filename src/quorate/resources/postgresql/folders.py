@@ -143,7 +143,7 @@ class Directories:
 
         return await self._run(work)
 
-    async def authorities_changed_ns(self, settings: Settings) -> int:
+    async def ca_file_ctime_ns(self, settings: Settings) -> int:
         """Return the ctime of the administrator's `ssl_ca_file`, or 0 if there is no such file."""
 
         def work() -> int:

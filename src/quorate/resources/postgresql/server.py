@@ -24,7 +24,7 @@ from quorate.resources.postgresql.own_settings import OWN_SETTINGS
 from quorate.resources.postgresql.positions import LIMITS, ControlData, read_control_data
 from quorate.resources.postgresql.session import QueryFailed, Row, Session
 from quorate.resources.postgresql.statements import IS_PAUSED, NO_TRANSACTION_LIMIT
-from quorate.resources.postgresql.tls import ALL_AUTHORITIES, AUTHORITIES, files_of_administrator, server_values
+from quorate.resources.postgresql.tls import CA_FILE, MERGED_CA_FILE, files_of_administrator, server_values
 from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, ServerPorts
 from quorate.resources.server_processes import ServerKey
 from quorate.runtime.clock import running_time_s
@@ -59,7 +59,7 @@ SILENT_CLIENTS_S: Final = 0.5
 END_ARCHIVER: Final = read_script(__file__, "end-archiver")
 ARCHIVER_S: Final = 2.0
 """How long a stop waits for the archiver after the shutdown checkpoint."""
-JOIN_AUTHORITIES: Final = read_script(__file__, "join-authorities")
+MERGE_CAS: Final = read_script(__file__, "join-authorities")
 READ_SETTINGS: Final = read_script(__file__, "read-settings")
 DROPPED: Final = (
     "the database system is starting up",
@@ -149,7 +149,7 @@ class Server:
         finally:  # if a server with our data has the port, that error wins: it is no reason for a failover
             await self.remove_old_lock()
         self._limits, self.raised_limits = await self._standby_limits() if standby else ({}, {})
-        await self.join_authorities()
+        await self.merge_cas()
         await self.kill()
         settings = self.settings
         server = (self.program, "-D", settings.data_folder, "-c", f"config_file={self._directory / MAIN}")
@@ -200,11 +200,11 @@ class Server:
         fault = await self._ports.fault(self._sandbox) if self._sandbox is not None else ""
         return fault and f"PostgreSQL {fault}"
 
-    async def join_authorities(self) -> None:
+    async def merge_cas(self) -> None:
         """Merge the administrator's client CAs, if any, with the resource's. Raise ResourceFailed."""
         if given := files_of_administrator(self.settings).get("ssl_ca_file"):
-            files = (str(self._directory / AUTHORITIES), given, str(self._directory / ALL_AUTHORITIES))
-            end = await self.run(*shell_command(JOIN_AUTHORITIES, self.settings.data_folder, *files))
+            files = (str(self._directory / CA_FILE), given, str(self._directory / MERGED_CA_FILE))
+            end = await self.run(*shell_command(MERGE_CAS, self.settings.data_folder, *files))
             if end.exit_code != 0:
                 raise ResourceFailed(f"ssl_ca_file cannot be read: {end.text}")
 

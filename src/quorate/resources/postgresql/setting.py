@@ -38,7 +38,7 @@ from quorate.resources.postgresql.statements import (
     WAIT_FOR_OTHERS,
     end_untrusted_replicas,
 )
-from quorate.resources.postgresql.tls import AUTHORITIES, CERTIFICATE, RECEIVER_CERTIFICATE
+from quorate.resources.postgresql.tls import CA_FILE, CERTIFICATE, RECEIVER_CERTIFICATE
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import Context, ResourceFailed
@@ -149,14 +149,14 @@ class LoadedSetting:
             self._context.log(f"ending the replication to {address}: it has no valid certificate", level="warning")
         if (wanted := await self._logins_in_files()) != self._loaded_logins:
             try:
-                await self._server.join_authorities()
+                await self._server.merge_cas()
             except ResourceFailed as problem:
                 raise QueryFailed(str(problem)) from problem
             await self._server.query(RELOAD)
             self._loaded_logins = wanted
 
     async def _logins_in_files(self) -> object:
-        changed_ns = await self._directories.authorities_changed_ns(self._server.settings)
+        changed_ns = await self._directories.ca_file_ctime_ns(self._server.settings)
         return self._logins.credentials, self._logins.demanded, changed_ns
 
     async def hold_back(self, *statements: str, closes: bool = False) -> int:
@@ -198,7 +198,7 @@ class LoadedSetting:
             # A sealed replica cannot log in, even if it has not read the file REPLICATION yet.
             RECEIVER_CERTIFICATE: own.certificate + own.key if login else "",
             PASSWORD: password_file(login.password) if login and login.password else "",
-            AUTHORITIES: own.authorities + own.revocation_lists,
+            CA_FILE: own.authorities + own.revocation_lists,
             CERTIFICATE: own.certificate + own.key,
             REPLICATION: replication_file(self.current, settings, directory, self._context.node),
             ACCESS: access_file(settings, self._logins.demanded, admits_clients=self.current.admits_clients),

@@ -16,15 +16,15 @@ from typing import Final, Literal
 from quorate.model.base import LocalValue
 from quorate.resources.postgresql.manifest import Settings
 
-AUTHORITIES: Final = "authorities.pem"
+CA_FILE: Final = "authorities.pem"
 """The file with the resource's CA certificates. It also holds their CRLs, because a server that has a CRL from the
 administrator requires one for every CA."""
 CERTIFICATE: Final = "certificate.pem"
 """The file with this node's certificate and key, so that both change atomically."""
 RECEIVER_CERTIFICATE: Final = "receiver.pem"
 """The same for the WAL receiver. The file is empty while the replica follows no primary."""
-ALL_AUTHORITIES: Final = "socket/authorities.pem"
-"""The file that merges `AUTHORITIES` with the administrator's CAs. The server's user writes it."""
+MERGED_CA_FILE: Final = "socket/authorities.pem"
+"""The file that merges `CA_FILE` with the administrator's CAs. The server's user writes it."""
 START_SETTINGS: Final = frozenset({"ssl", "ssl_cert_file", "ssl_key_file", "ssl_ca_file"})
 """The administrator's settings that determine how replicas authenticate. Changing them needs a restart."""
 
@@ -64,17 +64,17 @@ def files_of_administrator(settings: Settings) -> dict[str, str]:
 def server_values(settings: Settings, directory: str) -> dict[str, str]:
     """Return the TLS settings. They are on the server's command line, so ALTER SYSTEM cannot override them."""
     own, given = f"{directory}/{CERTIFICATE}", files_of_administrator(settings)
-    authorities = f"{directory}/{ALL_AUTHORITIES if 'ssl_ca_file' in given else AUTHORITIES}"
-    return {"ssl": "on", "ssl_cert_file": own, "ssl_key_file": own, **given, "ssl_ca_file": authorities}
+    ca_file = f"{directory}/{MERGED_CA_FILE if 'ssl_ca_file' in given else CA_FILE}"
+    return {"ssl": "on", "ssl_cert_file": own, "ssl_key_file": own, **given, "ssl_ca_file": ca_file}
 
 
 def client_values(login: Login, directory: str, certificate: str) -> dict[str, str]:
     """Return the libpq parameters for a login. They name every file, or libpq would use those in the home directory."""
-    own, authorities, nothing = f"{directory}/{certificate}", f"{directory}/{AUTHORITIES}", f"{directory}/none"
-    values = {"gssencmode": "disable", "sslcert": own, "sslkey": own, "sslrootcert": nothing, "sslcrl": authorities}
+    own, ca_file, nothing = f"{directory}/{certificate}", f"{directory}/{CA_FILE}", f"{directory}/none"
+    values = {"gssencmode": "disable", "sslcert": own, "sslkey": own, "sslrootcert": nothing, "sslcrl": ca_file}
     match login.proof:
         case "certificate":
-            return values | {"sslmode": "verify-ca", "sslrootcert": authorities, "channel_binding": "disable"}
+            return values | {"sslmode": "verify-ca", "sslrootcert": ca_file, "channel_binding": "disable"}
         case "bound password":  # libpq then rejects any other password request, and a server that sends none
             return values | {"sslmode": "require", "channel_binding": "require"}
 

@@ -67,7 +67,7 @@ class KeyFiles:
         self._directory = RUN_DIRECTORY / resource_id
         self._disk = DiskWork(f"the disk of {RUN_DIRECTORY}", DISK_TIMEOUT_S)
         self._may_exist = True
-        self.authorities: Final = f"{self._directory}/authorities.pem"
+        self.ca_file: Final = f"{self._directory}/authorities.pem"
         self.own: Final = f"{self._directory}/replica.pem"
         """The certificate and its key. They share one file, so that they always match."""
         self.password: Final = f"{self._directory}/password"
@@ -76,7 +76,7 @@ class KeyFiles:
     async def write(self, user: str, credentials: Credentials, password: str) -> None:
         """Write all files. Raise CannotComeOnlineHere or ResourceFailed."""
         texts = {
-            self.authorities: credentials.authorities,
+            self.ca_file: credentials.authorities,
             self.own: credentials.certificate + credentials.key,
             self.password: password,
         }

@@ -190,7 +190,7 @@ class Server:
             client_functions=own.client_functions,
         )
         lines += [f"tls-port {own.tls_port}", "tls-protocols TLSv1.3", "tls-auth-clients yes", "tls-replication yes"]
-        lines += [f"tls-ca-cert-file {files.authorities}", f"tls-cert-file {files.own}", f"tls-key-file {files.own}"]
+        lines += [f"tls-ca-cert-file {files.ca_file}", f"tls-cert-file {files.own}", f"tls-key-file {files.own}"]
         lines += [f"masteruser {REPLICA_USER}", f"masterauth {credentials.passwords[0]}"]
         lines += [f"replica-announce-port {own.port}"]  # clients that discover replicas cannot use the TLS port
         lines += ["appendonly yes", 'save ""', "repl-diskless-sync-delay 0"]
@@ -260,7 +260,7 @@ class Server:
             way, password = ["-p", str(self.settings.port)], self._started_with
         else:
             way, password = ["-p", str(self.settings.tls_port), "--user", REPLICA_USER], self._credentials.passwords[0]
-            way += ["--tls", "--cacert", self.files.authorities, "--cert", self.files.own, "--key", self.files.own]
+            way += ["--tls", "--cacert", self.files.ca_file, "--cert", self.files.own, "--key", self.files.own]
         return read_state(await self._run_client(("-h", address, *way, *READ), password))
 
     async def send(self, *command: str, secret: str = "") -> str:
