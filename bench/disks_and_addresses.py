@@ -112,7 +112,7 @@ async def mounted(device: str, point: str, kind: str) -> HostedMounts:
 def cut(device: str) -> None:
     """Forbid every further write to a device, as the sentinel does."""
     number = file_systems.device_number(device)
-    while (handle := file_systems.end_file_system(device, number)) != -1:
+    while (handle := file_systems.force_release(device, number)) != -1:
         select.select([handle], [], [])
         os.close(handle)
 
@@ -128,7 +128,7 @@ def loop_device(image: Path, kind: str) -> Iterator[str]:
     try:
         yield device
     finally:
-        file_systems.forget_end(file_systems.device_number(device))
+        file_systems.clear_shutdown_markers(file_systems.device_number(device))
         subprocess.run(("losetup", "--detach", device), check=True)
 
 

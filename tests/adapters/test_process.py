@@ -337,7 +337,7 @@ async def test_launcher_helper_kills_programs_when_the_lease_expires(tmp_path: P
     try:
         process = await launcher.launch(launch("sleep", "86400"), grant)
         until_s = boot_time_s() + 0.4
-        page.write(1, until_s, end_limit_s=0.1)
+        page.write(1, until_s, stop_timeout_s=0.1)
         await finish(process)
         assert boot_time_s() >= until_s, "not before the lease is over"
         page.write(2, boot_time_s() + 60.0)

@@ -13,7 +13,7 @@ from quorate.cli.cluster_setup import ClusterSetup, StepFailed
 from quorate.core.validation.measurements import Measurements
 from quorate.core.validation.proposal import Proposal, propose
 from quorate.model.problems import Refused
-from quorate.runtime.child_programs import Ended
+from quorate.runtime.child_programs import ProgramResult
 from quorate.schema.validation import MachineAddress, MachineFacts, MeasuredPath
 
 NAMES = ("node1", "node2", "node3")
@@ -55,12 +55,12 @@ class Machines:
     clusters: dict[str, str] = field(default_factory=dict)
     started: set[str] = field(default_factory=set)
 
-    def run(self, machine: str, words: Sequence[str], given: bytes) -> Ended:
+    def run(self, machine: str, words: Sequence[str], given: bytes) -> ProgramResult:
         output = self._carry_out(machine, " ".join(words[:3]), given)
         self.fails_at -= words[1] != "status"
         if output is None or (self.fails_at == 0 and words[1] != "status"):
-            return Ended(255, b"", b"Connection closed", "")
-        return Ended(0, output, b"", "")
+            return ProgramResult(255, b"", b"Connection closed", "")
+        return ProgramResult(0, output, b"", "")
 
     def _carry_out(self, machine: str, command: str, given: bytes) -> bytes | None:
         if command in {"quorate cluster create", "quorate node join"}:

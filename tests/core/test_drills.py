@@ -8,10 +8,10 @@ from in_memory.small_views import Cluster
 from quorate.core.decision_time import DecisionTime
 from quorate.core.drills import (
     DRILL_TIMEOUT_S,
-    Ending,
+    DrillOutcome,
     drained,
+    drill_outcome,
     drill_violations,
-    ending_of,
     resumed,
     scheduled_node,
     with_result,
@@ -90,23 +90,23 @@ def test_node_is_not_killed_or_isolated_if_it_could_stay_away(cluster: Cluster) 
 
 
 def test_drill_ends_when_the_cluster_works_again_and_its_result_has_the_times(cluster: Cluster) -> None:
-    assert ending_of(cluster.view, DRAIN, (), BEGAN_S + 1) is None, "the node still has its group"
+    assert drill_outcome(cluster.view, DRAIN, (), BEGAN_S + 1) is None, "the node still has its group"
     cluster.assigned(2, number=2, cause="drained")
-    assert ending_of(cluster.view, DRAIN, (), BEGAN_S + 1) is None, "the group does not work yet"
+    assert drill_outcome(cluster.view, DRAIN, (), BEGAN_S + 1) is None, "the group does not work yet"
     cluster.status()
-    ending = ending_of(cluster.view, DRAIN, (), BEGAN_S + 2)
-    assert ending == Ending("succeeded")
+    ending = drill_outcome(cluster.view, DRAIN, (), BEGAN_S + 2)
+    assert ending == DrillOutcome("succeeded")
     earlier = replace(AWAY.interruption, since_s=BEGAN_S - 60)
     done = with_result(cluster.view, DRAIN, ending, (AWAY, EndedInterruption("g", earlier, BEGAN_S - 50)), BEGAN_S + 2)
     assert (done.state, done.groups) == ("succeeded", (DrilledGroup(name="g", away_ms=3000),))
     killed = replace(DRAIN, kind="kill")
-    assert ending_of(cluster.view, killed, (), BEGAN_S + 2) is None, "the node was not killed yet"
+    assert drill_outcome(cluster.view, killed, (), BEGAN_S + 2) is None, "the node was not killed yet"
     cluster.member(1, incarnation_id="b")
-    assert ending_of(cluster.view, killed, (), BEGAN_S + 2) == Ending("succeeded")
+    assert drill_outcome(cluster.view, killed, (), BEGAN_S + 2) == DrillOutcome("succeeded")
     crash = replace(DRAIN, kind="crash", resource="r")
-    assert ending_of(cluster.view, crash, (), BEGAN_S + 2) is None
-    assert ending_of(cluster.view, crash, (AWAY,), BEGAN_S + 2) == Ending("succeeded")
-    late = ending_of(cluster.view, crash, (), BEGAN_S + 30)
+    assert drill_outcome(cluster.view, crash, (), BEGAN_S + 2) is None
+    assert drill_outcome(cluster.view, crash, (AWAY,), BEGAN_S + 2) == DrillOutcome("succeeded")
+    late = drill_outcome(cluster.view, crash, (), BEGAN_S + 30)
     assert late is not None
     assert late.state == "failed"
 
@@ -115,9 +115,9 @@ def test_drill_is_stopped_and_undone_if_another_node_fails(cluster: Cluster) -> 
     member = cluster.view.authority.members[3].record
     suspicion = SuspicionRecord(id="s", author=DRAIN.node, epoch=1)
     cluster.put(keys.member(3), replace(member, suspicion=suspicion))
-    assert ending_of(cluster.view, DRAIN, (), BEGAN_S + 1) is None, "an isolated node suspects the others"
+    assert drill_outcome(cluster.view, DRAIN, (), BEGAN_S + 1) is None, "an isolated node suspects the others"
     cluster.put(keys.member(3), replace(member, suspicion=replace(suspicion, author=2)))
-    ending = ending_of(cluster.view, DRAIN, (), BEGAN_S + 1)
+    ending = drill_outcome(cluster.view, DRAIN, (), BEGAN_S + 1)
     assert ending is not None
     assert (ending.state, ending.why) == (
         "interrupted",
@@ -142,9 +142,9 @@ def test_scheduled_drills_take_the_nodes_in_turn(cluster: Cluster) -> None:
 
 
 def test_drill_fails_at_its_time_limit_and_says_what_has_not_happened(cluster: Cluster) -> None:
-    assert ending_of(cluster.view, DRAIN, (), BEGAN_S + DRILL_TIMEOUT_S - 1) is None
-    stays = Ending("failed", "the node did not execute it, or did not return in time")
-    assert ending_of(cluster.view, DRAIN, (), BEGAN_S + DRILL_TIMEOUT_S) == stays
+    assert drill_outcome(cluster.view, DRAIN, (), BEGAN_S + DRILL_TIMEOUT_S - 1) is None
+    stays = DrillOutcome("failed", "the node did not execute it, or did not return in time")
+    assert drill_outcome(cluster.view, DRAIN, (), BEGAN_S + DRILL_TIMEOUT_S) == stays
     cluster.assigned(2, number=2)
-    idle = Ending("failed", "these groups did not work again in time: g")
-    assert ending_of(cluster.view, DRAIN, (), BEGAN_S + DRILL_TIMEOUT_S) == idle
+    idle = DrillOutcome("failed", "these groups did not work again in time: g")
+    assert drill_outcome(cluster.view, DRAIN, (), BEGAN_S + DRILL_TIMEOUT_S) == idle

@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 
 from decisions.replay import Stage, Verb
 from decisions.written_fields import seconds, written_fields
-from quorate.core.group_run import BringOnline, Command, End, GroupRun, Respecify, TakeOffline
+from quorate.core.group_run import BringOnline, Command, ForceOffline, GroupRun, Respecify, TakeOffline
 from quorate.core.reasons import sentence
 from quorate.model.base import replace
 from quorate.model.common_properties import RESOURCE
@@ -271,7 +271,7 @@ class ResourceStage(Stage):
             case TakeOffline(resource=resource):
                 yield f"offline {resource}"
                 self._stop(resource)
-            case End(resource=resource):
+            case ForceOffline(resource=resource):
                 yield f"end {resource}"
                 self._stop(resource)
             case Respecify(spec=spec, maintained=maintained):

@@ -10,7 +10,7 @@ import math
 from collections.abc import Callable, Collection, Iterable, Iterator
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.group_run import BringOnline, Command, End, Respecify, TakeOffline
+from quorate.core.group_run import BringOnline, Command, ForceOffline, Respecify, TakeOffline
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.replication.replica import ReplicaState
 from quorate.model import keys
@@ -168,9 +168,9 @@ class SmallCluster:
                 state = self.failing.get((own, node)) or self.failing.get((own, 0)) or "online"
                 detail = "" if state == "online" else self.errors.get(own, "it does not start")
                 self._host_reports(node, group, spec.id, state, detail, self.flags.get(spec.id, NO_FLAGS))
-            case TakeOffline(resource=resource) | End(resource=resource) if resource in self.stuck:
+            case TakeOffline(resource=resource) | ForceOffline(resource=resource) if resource in self.stuck:
                 self._host_reports(node, group, resource, "unable_to_stop", self.errors[resource], NO_FLAGS)
-            case TakeOffline(resource=resource) | End(resource=resource):
+            case TakeOffline(resource=resource) | ForceOffline(resource=resource):
                 self._host_reports(
                     node, group, resource, "stopping" if resource in self.slow else "offline", "", NO_FLAGS
                 )

@@ -24,7 +24,7 @@ from quorate.adapters.etcd.messages import Event, Header, StoredKey, WatchRespon
 from quorate.adapters.etcd.protobuf import decode as decode_message
 from quorate.adapters.etcd.protobuf import encode as encode_message
 from quorate.adapters.etcd.watching import WatchState
-from quorate.adapters.fencing import MAX_OUTPUT_BYTES, end_of_output
+from quorate.adapters.fencing import MAX_OUTPUT_BYTES, output_tail
 from quorate.adapters.quorum_storage.object_bucket import _describe_error
 from quorate.adapters.quorum_storage.witness_credentials import read_credentials
 from quorate.api.app import build_app
@@ -232,7 +232,7 @@ PARSERS: Final = {
         (CannotComeOnlineHere,),
     ),
     "output of a fence agent": Parser(
-        lambda data: end_of_output(data, {"login": "admin", "passwd": "very secret", "plug": "7"}),
+        lambda data: output_tail(data, {"login": "admin", "passwd": "very secret", "plug": "7"}),
         (b"Unable to connect: admin:very secret\n", b"Authorization: Basic YWRtaW46dmVyeSBzZWNyZXQ=\n"),
         max_bytes=MAX_OUTPUT_BYTES,
     ),

@@ -67,7 +67,7 @@ def test_cut_neither_shows_a_piece_of_a_secret_nor_confirms_a_guess(limit: int) 
     assert mask.hide_and_shorten("sent CORRECT HORSE today", limit).islower()
     data = b"one\nsent CORRECT HORSE today\ntwo"
     assert complete_lines(data[:limit], limit) == "one\n…"
-    assert complete_lines(data[-limit:], limit, keeps_end=True) == "…two"
+    assert complete_lines(data[-limit:], limit, keep_tail=True) == "…two"
     for guess in ("sent CORRECT… today", "sent …HORSE today", "sent CORRECT HORS? today"):
         assert mask.hide_and_shorten(guess, limit) == other.hide_and_shorten(guess, limit)
 

@@ -137,7 +137,7 @@ async def test_terminate_starts_although_another_call_has_not_returned(call: str
         if call == "offline":
             watcher.instance.handle_event(phases.OfflineWanted(OfflineReason.REQUEST))
         await Watched.entered.wait()
-        watcher.instance.handle_event(phases.EndWanted("it takes too long"))
+        watcher.instance.handle_event(phases.TerminateRequested("it takes too long"))
         async with asyncio.timeout(60):
             while (call, "terminate") not in Watched.together:  # noqa: ASYNC110
                 await asyncio.sleep(0.001)

@@ -65,7 +65,7 @@ def disk(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[tuple[str, 
         yield device, kind
     finally:
         unmount_all(mounts_of_device(device, file_systems.device_number(device)))
-        file_systems.forget_end(file_systems.device_number(device))
+        file_systems.clear_shutdown_markers(file_systems.device_number(device))
         subprocess.run(("losetup", "--detach", device), check=True)
 
 
@@ -335,7 +335,7 @@ def test_nothing_is_written_after_the_sentinel_has_ended_a_file_system_that_is_i
     handles.add(FileSystemHandle(device, file_systems.device_number(device)), "r")
     no_children = Children(tmp_path / "log", lambda _: None, lambda *_: None)
     with writer(point) as program:
-        HandlesServer(handles, selector, lambda: False, ended.append).end_all("1.a", no_children)
+        HandlesServer(handles, selector, lambda: False, ended.append).terminate_all("1.a", no_children)
         while not ended:
             for key, _ in selector.select(30.0):
                 key.data()
@@ -355,7 +355,7 @@ def test_unused_file_system_is_unmounted_before_its_end_is_proven(disk: tuple[st
     """With Linux 6.1, the unmount of ext4 writes the superblock, even after a shutdown."""
     device, number = disk[0], file_systems.device_number(disk[0])
     mount("--mkdir", device, tmp_path / "data")
-    handle = file_systems.end_file_system(device, number)
+    handle = file_systems.force_release(device, number)
     ending = os.waitid(os.P_PIDFD, handle, os.WEXITED)
     os.close(handle)
     assert ending is not None
@@ -410,7 +410,7 @@ def test_file_system_is_shut_down_at_all_its_mounts(disk: tuple[str, str], tmp_p
 
 def test_process_that_ends_a_file_system_ends_after_an_unexpected_error() -> None:
     try:
-        handle = file_systems.end_file_system("no path\0", 0)
+        handle = file_systems.force_release("no path\0", 0)
     except ValueError:
         os._exit(77)  # only the new process comes here, and would run the other tests too
     result = os.waitid(os.P_PIDFD, handle, os.WEXITED)
@@ -452,7 +452,7 @@ def test_sentinel_ends_the_copy_of_a_user_and_only_names_that_of_root(disk: tupl
     mount("--mkdir", device, tmp_path / "data")
     with waiting(*AS_NOBODY, "unshare", "-Urm", *STUBBORN) as user, waiting("unshare", "-m", *STUBBORN) as root:
         unmount_all(mounts_of_device(device, number))
-        handle = file_systems.end_file_system(device, number)
+        handle = file_systems.force_release(device, number)
         ending = os.waitid(os.P_PIDFD, handle, os.WEXITED)
         os.close(handle)
         assert ending is not None
@@ -518,7 +518,7 @@ def test_file_system_fails_if_its_writes_hang_and_stops_only_when_they_have_ende
     device = subprocess.check_output(("losetup", "--find", "--show", outer / "image"), text=True).strip()
     with contextlib.ExitStack() as stack:
         stack.callback(subprocess.run, ("losetup", "--detach", device), check=True)
-        stack.callback(file_systems.forget_end, file_systems.device_number(device))
+        stack.callback(file_systems.clear_shutdown_markers, file_systems.device_number(device))
         stack.callback(subprocess.run, ("umount", "--quiet", device), check=False)
         bring_online(service, opened((device, "ext4"), point, disk_timeout_ms=2000))
         stack.enter_context(writer(point))

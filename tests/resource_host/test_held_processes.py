@@ -33,7 +33,7 @@ async def test_held_process_is_known_to_the_sentinel_until_it_has_ended(
     with hosted_processes(tmp_path, tmp_path / "sentinel") as processes:
         held = await processes.hold(daemon.pid, ended.set)
         assert sentinel.held == [ProcessHandle(daemon.pid, start_time_ticks(daemon.pid))]
-        await processes.end_all()
+        await processes.kill_all()
         assert (held.running, ended.is_set()) == (False, True)
         await daemon.wait()
         while sentinel.held:  # noqa: ASYNC110 - another thread changes the list

@@ -211,7 +211,7 @@ def test_resources_end_with_the_lease_and_can_start_again_with_a_new_lease(tmp_p
         bring_online(service, open_program(DAEMONISES))
         bring_online(service, open_misbehaving("WellBehaved", "s"))
         end_s = boot_time_s() + 0.2
-        page.write(1, end_s, end_limit_s=60.0)
+        page.write(1, end_s, stop_timeout_s=60.0)
         states = {service.until(lambda r: isinstance(r, State) and r.state is ReportedState.OFFLINE) for _ in range(2)}
         assert all(isinstance(state, State) and state.since_boot_s >= end_s for state in states)
         assert all(isinstance(state, State) and "lease" in state.detail for state in states)
@@ -221,7 +221,7 @@ def test_resources_end_with_the_lease_and_can_start_again_with_a_new_lease(tmp_p
         service.send(Online("r", 1))
         service.state(ReportedState.ONLINE)
         # The lease of another incarnation gives no right to resources of the former one.
-        page.write(2, boot_time_s() + 600, end_limit_s=60.0)
+        page.write(2, boot_time_s() + 600, stop_timeout_s=60.0)
         service.state(ReportedState.OFFLINE)
 
 
@@ -239,7 +239,7 @@ def test_host_exits_with_all_programs_if_a_resource_does_not_stop_after_the_leas
             if vice == "WellBehaved":
                 service.send(Control(1, "r", "block"))
                 service.until(lambda report: isinstance(report, LogRecord) and "blocks" in report.text)
-            page.write(1, 0.0, end_limit_s=0.1)
+            page.write(1, 0.0, stop_timeout_s=0.1)
             assert host.wait() == EXIT_LEASE_OVER
             for pid in pids:
                 wait_until_ended(pid)

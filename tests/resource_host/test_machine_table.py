@@ -17,7 +17,6 @@ from quorate.resource_host.lifecycle.phases import (
     CallTerminate,
     CheckReturned,
     Effect,
-    EndWanted,
     Event,
     FailureReported,
     HostedResource,
@@ -28,6 +27,7 @@ from quorate.resource_host.lifecycle.phases import (
     Poll,
     Progress,
     ResourceStatus,
+    TerminateRequested,
     Tick,
 )
 from quorate.resource_host.lifecycle.state_machine import awaited_call, deadline, step
@@ -72,7 +72,7 @@ def test_online_and_offline_requests_call_the_resource_type_once_each() -> None:
 
 def test_late_return_of_online_does_not_count_as_the_end_of_terminate() -> None:
     """Otherwise the resource would be reported as offline while it runs, and another node would start it too."""
-    resource, effects = play(ONLINE, EndWanted("stopped"), CallReturned(Call.ONLINE))
+    resource, effects = play(ONLINE, TerminateRequested("stopped"), CallReturned(Call.ONLINE))
     assert (resource.phase, resource.shown.state) == (Phase.TERMINATING, ReportedState.STOPPING)
     assert effects == [CallOnline(), CallTerminate()]
     resource, _ = play(CallReturned(Call.OFFLINE, WHY), resource=resource)
@@ -98,7 +98,7 @@ def test_online_request_during_a_stop_is_carried_out_afterwards() -> None:
     resource, effects = play(ONLINE, DONE, OFFLINE, ONLINE, DONE)
     assert resource.phase is Phase.STARTING
     assert effects[-1] == CallOnline()
-    resource, effects = play(ONLINE, EndWanted("x"), ONLINE, DONE)
+    resource, effects = play(ONLINE, TerminateRequested("x"), ONLINE, DONE)
     assert effects == [CallOnline(), CallTerminate(), CallOnline()]
 
 
@@ -121,7 +121,7 @@ def test_start_or_stop_without_progress_is_terminated_after_its_time_limit() -> 
 @pytest.mark.conformance("RM-11")
 def test_progress_report_counts_only_while_a_resource_starts_or_stops() -> None:
     offline, (online, _) = NEW, play(ONLINE, DONE)
-    ending, _ = play(EndWanted("x"), resource=online)
+    ending, _ = play(TerminateRequested("x"), resource=online)
     for resource in (offline, online, ending):
         assert step(resource, Progress("late"), 3.0) == (resource, ())
     for pending in (play(ONLINE)[0], play(OFFLINE, resource=online)[0]):
@@ -152,7 +152,7 @@ EVENTS = st.sampled_from(
     [
         ONLINE,
         OFFLINE,
-        EndWanted("end"),
+        TerminateRequested("end"),
         *(CallReturned(call) for call in Call),
         *(CallReturned(call, WHY) for call in Call),
         Progress("p"),

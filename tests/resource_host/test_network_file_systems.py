@@ -119,7 +119,7 @@ def test_sentinel_ends_the_use_of_a_network_file_system(server: Server, tmp_path
     handles.add(NetworkFileSystemHandle(server.source), "r")
     no_children = Children(tmp_path / "log", lambda _: None, lambda *_: None)
     with user_of(point) as program:
-        HandlesServer(handles, selector, lambda: False, ended.append).end_all("1.a", no_children)
+        HandlesServer(handles, selector, lambda: False, ended.append).terminate_all("1.a", no_children)
         while not ended:
             for key, _ in selector.select(30.0):
                 key.data()

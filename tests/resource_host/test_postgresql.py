@@ -174,7 +174,7 @@ async def test_lock_file_of_an_interrupted_start_does_not_prevent_the_next_one(r
         await first._server.wait_until_ready()
         await first._server.stop()
     leave("")
-    await first._rebuilder.end_standby()
+    await first._rebuilder.leave_standby_mode()
 
 
 @pytest.mark.needs("postgresql")

@@ -30,7 +30,7 @@ def test_only_a_new_report_restarts_the_deadlock_timeout() -> None:
             after = calls.longest()
             assert before is not None
             assert after is not None
-            ends.append(after.ends_by_s != before.ends_by_s)
+            ends.append(after.deadline_s != before.deadline_s)
     assert ends == [True, False, True, True]
 
 

@@ -126,7 +126,7 @@ async def test_sealed_replica_is_ended_with_the_lease(tmp_path: Path) -> None:
     while not host.replicas or host.replicas[-1].number < 2:
         host.moved.clear()
         await host.moved.wait()
-    await instance.end_standby()
+    await instance.terminate_standby()
     assert instance._type.calls == ["seal", "terminate"]
     await instance.close()
 
@@ -169,7 +169,7 @@ async def test_previous_primary_uses_the_properties_that_changed_while_it_was_on
     await instance._type.leads.wait()
     instance.change(spec, {"port": 2})
     assert instance.properties == {"port": 1}
-    instance.handle_event(phases.EndWanted("moved"))
+    instance.handle_event(phases.TerminateRequested("moved"))
     await instance.offline_event.wait()
     assert instance.properties == {"port": 2}
     instance.change(spec, {"port": 3})

@@ -26,7 +26,7 @@ class Watched:
 
     def __init__(self, directory: Path, loop: asyncio.AbstractEventLoop) -> None:
         self.page = LeaseWriter(directory / "lease")
-        self.page.write(1, LONG_S, end_limit_s=0.15)
+        self.page.write(1, LONG_S, stop_timeout_s=0.15)
         self.loop = loop
         self.calls = CallTable()
         self.reported: list[set[str]] = []

@@ -11,10 +11,10 @@ from pathlib import Path
 
 import pytest
 
-from quorate.runtime.child_programs import ChildProgram, Ended, end_owned, start_owned
+from quorate.runtime.child_programs import ChildProgram, ProgramResult, start_owned, stop_owned
 from quorate.runtime.threads import in_thread
 
-Run = Callable[[ChildProgram], Awaitable[Ended]]
+Run = Callable[[ChildProgram], Awaitable[ProgramResult]]
 LONG_S = 600.0
 """Longer than a test may take."""
 
@@ -53,7 +53,7 @@ def line() -> Iterator[LifeLine]:
 async def test_program_gets_large_input_and_returns_status_output_and_errors(run: Run) -> None:
     before = len(os.listdir("/proc/self/fd"))  # noqa: PTH208
     ended = await run(ChildProgram(("sh", "-c", "cat; echo bad >&2; exit 3"), timeout_s=LONG_S, input=b"x" * 300_000))
-    assert ended == Ended(3, b"x" * 300_000, b"bad\n", "exited with status 3")
+    assert ended == ProgramResult(3, b"x" * 300_000, b"bad\n", "exited with status 3")
     assert len(os.listdir("/proc/self/fd")) <= before  # noqa: PTH208
 
 
@@ -80,7 +80,7 @@ async def test_program_is_killed_when_it_prints_too_much(run: Run, script: str) 
 
 
 async def test_talkative_program_can_run_on_while_only_the_end_of_its_output_is_kept(run: Run) -> None:
-    ended = await run(ChildProgram(("seq", "100000"), timeout_s=LONG_S, max_bytes=7, keeps_end=True))
+    ended = await run(ChildProgram(("seq", "100000"), timeout_s=LONG_S, max_bytes=7, keep_tail=True))
     assert (ended.status, ended.output) == (0, b"100000\n")
 
 
@@ -110,7 +110,7 @@ async def test_program_and_its_children_are_killed_when_the_caller_leaves(run: R
 async def test_program_that_cannot_die_is_not_waited_for(tmp_path: Path) -> None:
     """A process that writes to a frozen file system waits in the kernel, as it does for a disk that hangs."""
 
-    async def shell(script: str, timeout_s: float = LONG_S) -> Ended:
+    async def shell(script: str, timeout_s: float = LONG_S) -> ProgramResult:
         return await ChildProgram(("sh", "-ec", script), timeout_s=timeout_s, directory=str(tmp_path)).run()
 
     made = await shell("truncate -s 4M disk; mkfs.ext4 -q disk; mkdir at; mount -o loop disk at; fsfreeze -f at")
@@ -125,5 +125,5 @@ async def test_owned_program_that_ignores_sigterm_is_killed() -> None:
     process = await start_owned(("sh", "-c", "trap '' TERM; echo ready; exec sleep 600"), {}, line_bytes=100)
     assert process.stdout is not None
     assert await process.stdout.readline() == b"ready\n"
-    await end_owned(process, 0.05)
+    await stop_owned(process, 0.05)
     assert await process.wait() == -signal.SIGKILL

@@ -78,13 +78,13 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
     lines = (message.what, f"What to do: {message.next_step}" if message.next_step else "", f"Time: {message.at}")
     mail.set_content("\n\n".join((*filter(None, lines), f"Cluster {message.cluster}, alert {message.id}")))
     tls = without_leak(ssl.create_default_context())
-    has_tls, end_s = port == smtplib.SMTP_SSL_PORT, boot_time_s() + TIMEOUT_S
+    has_tls, deadline_s = port == smtplib.SMTP_SSL_PORT, boot_time_s() + TIMEOUT_S
 
     class LimitedServer(smtplib.SMTP_SSL if has_tls else smtplib.SMTP):  # type: ignore[misc]
         def getreply(self) -> object:
             """Read a reply with overall limits. smtplib limits only each line and each socket read."""
             if getattr(self, "file", None) is None:  # at the beginning, and after STARTTLS
-                self.file = io.BufferedReader(_LimitedReader(self.sock, end_s))
+                self.file = io.BufferedReader(_LimitedReader(self.sock, deadline_s))
             return super().getreply()
 
     try:
@@ -101,10 +101,10 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
 
 
 class _LimitedReader(io.RawIOBase):
-    """Reads at most `MAX_BYTES` from a socket, until the deadline `end_s`."""
+    """Reads at most `MAX_BYTES` from a socket, until the deadline `deadline_s`."""
 
-    def __init__(self, connection: socket.socket, end_s: float) -> None:
-        self._connection, self._end_s, self._left_bytes = connection, end_s, MAX_BYTES
+    def __init__(self, connection: socket.socket, deadline_s: float) -> None:
+        self._connection, self._deadline_s, self._left_bytes = connection, deadline_s, MAX_BYTES
 
     @override
     def readable(self) -> bool:
@@ -114,7 +114,7 @@ class _LimitedReader(io.RawIOBase):
     def readinto(self, buffer: Buffer, /) -> int:
         if self._left_bytes <= 0:
             raise OSError(f"the response is larger than {MAX_BYTES} bytes")
-        while (left_s := self._end_s - boot_time_s()) > 0:
+        while (left_s := self._deadline_s - boot_time_s()) > 0:
             stop_if_abandoned()
             self._connection.settimeout(min(left_s, 0.5))
             with contextlib.suppress(TimeoutError):
@@ -164,7 +164,7 @@ async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
             (receiver.target,),
             timeout_s=TIMEOUT_S,
             max_bytes=MAX_BYTES,
-            keeps_end=True,
+            keep_tail=True,
             input=encode(message),
             environment=fixed_environment(account) | Proxy.of_node().for_programs(),
             directory="/",

@@ -56,7 +56,7 @@ class InstalledAgents:
                 (str(program),),
                 timeout_s=timeout_s,
                 max_bytes=MAX_OUTPUT_BYTES,
-                keeps_end=True,
+                keep_tail=True,
                 input=lines.encode(),
                 errors="in output",
                 environment=fixed_environment() | (Proxy.of_node().for_programs() if agent in CLOUD_AGENTS else {}),
@@ -68,7 +68,7 @@ class InstalledAgents:
             return AgentResult(None, f"{program} cannot be run: {problem.strerror}")
         if ended.status is None:
             return AgentResult(None, f"the fence agent {ended.summary} and was killed")
-        return AgentResult(ended.status, end_of_output(ended.output, inputs))
+        return AgentResult(ended.status, output_tail(ended.output, inputs))
 
 
 def _protected(value: str) -> str:
@@ -79,11 +79,11 @@ def _protected(value: str) -> str:
     return f'"{value}"' if value != value.rstrip() or (value.startswith('"') and value.endswith('"')) else value
 
 
-def end_of_output(printed: bytes, inputs: Mapping[str, str]) -> str:
+def output_tail(printed: bytes, inputs: Mapping[str, str]) -> str:
     """Return the tail of an agent's output as one line, with its parameter values masked.
 
     Agents print their parameters, and any of them can be a secret.
     """
     values = [value for name, value in inputs.items() if name not in RESERVED]
-    text = complete_lines(printed, MAX_OUTPUT_BYTES, keeps_end=True)
+    text = complete_lines(printed, MAX_OUTPUT_BYTES, keep_tail=True)
     return " ".join(SecretMask(secret_parts(values)).hide(text).split())[-MAX_REPORTED_CHARACTERS:]

@@ -29,7 +29,7 @@ from pathlib import Path
 from typing import Final, NoReturn
 
 from quorate.adapters.hidden_holders import descriptor_infos, processes, signal_namespaces_of_users
-from quorate.files.drbd import is_ended_device
+from quorate.files.drbd import is_stopped_device
 from quorate.files.mounts import (
     Mount,
     all_mounts,
@@ -41,11 +41,11 @@ from quorate.files.mounts import (
 from quorate.files.unmounting import unmount_all, with_inner_mounts
 
 CAN_BE_SHUT_DOWN: Final = frozenset({"ext4", "xfs"})
-ENDED: Final = Path("/run/quorate/ended-file-systems")
+SHUTDOWN_MARKERS: Final = Path("/run/quorate/ended-file-systems")
 """Directory of marker files for the file systems that were shut down since their last mount."""
 IDLE_TIMEOUT_S: Final = 5.0
 """Seconds to wait for in-flight writes to reach the device after a shutdown."""
-PROGRAMS_END_S: Final = 0.01
+KILL_GRACE_S: Final = 0.01
 """Seconds that killed programs get to exit before their file system is shut down."""
 RETRY_PAUSE_S: Final = 0.1
 UNMOUNT_TRIES: Final = 20
@@ -201,7 +201,7 @@ def drop_cache(device: str) -> None:
 
 def flush_device(device: str, number: int) -> None:
     """Flush a device's write cache, and wait until no I/O is in flight. Raises OSError."""
-    if is_ended_device(number):
+    if is_stopped_device(number):
         return
     opened = os.open(device, os.O_RDWR | os.O_CLOEXEC)
     try:
@@ -261,12 +261,12 @@ def _uses(process: Path, mount_number: int) -> bool:
 
 
 def _record_path(number: int) -> Path:
-    return ENDED / f"{os.major(number)}:{os.minor(number)}"
+    return SHUTDOWN_MARKERS / f"{os.major(number)}:{os.minor(number)}"
 
 
 def _record(mount: Mount) -> None:
     """Record that this mount was shut down, because the kernel does not report it."""
-    ENDED.mkdir(mode=0o700, parents=True, exist_ok=True)
+    SHUTDOWN_MARKERS.mkdir(mode=0o700, parents=True, exist_ok=True)
     path = _record_path(mount.device)
     previous = path.read_text().split() if path.exists() else []
     path.write_text(" ".join(sorted({*previous, str(mount.number)})))
@@ -279,17 +279,17 @@ def was_shut_down(mount: Mount) -> bool:
     return False
 
 
-def forget_end(number: int) -> None:
+def clear_shutdown_markers(number: int) -> None:
     """Clear the shutdown markers of a device before it is mounted again."""
     _record_path(number).unlink(missing_ok=True)
     _proof_path(number).unlink(missing_ok=True)
 
 
 def _proof_path(number: int) -> Path:
-    return ENDED / f"{os.major(number)}:{os.minor(number)}.ended"
+    return SHUTDOWN_MARKERS / f"{os.major(number)}:{os.minor(number)}.ended"
 
 
-def end_file_system(device: str, number: int) -> int:
+def force_release(device: str, number: int) -> int:
     """Stop all writes from this node to a device.
 
     Return -1 if that is already proven. Otherwise return the pidfd of a child that works on it, and call again when the
@@ -301,12 +301,12 @@ def end_file_system(device: str, number: int) -> int:
         return -1
     child = os.fork()
     if child == 0:
-        _end_in_child(device, number, mounts)
+        _release_in_child(device, number, mounts)
     return os.pidfd_open(child)
 
 
-def end_network_file_system(source: str) -> int:
-    """Stop all use of a network file system on this node. Returns and raises like `end_file_system`."""
+def force_release_network(source: str) -> int:
+    """Stop all use of a network file system on this node. Returns and raises like `force_release`."""
     if is_released(source):
         return -1
     child = os.fork()
@@ -343,13 +343,13 @@ def _identity(mount: Mount) -> tuple[int, int]:
     return mount.number, mount.device
 
 
-def _end_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn:
+def _release_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn:
     """Shut down the file system and flush its device. On success, create the proof marker."""
     try:
         with contextlib.suppress(OSError):
             # This process can hang on unresponsive storage, so it must not hold its parent's sockets.
             os.closerange(0, os.sysconf("SC_OPEN_MAX"))
-            time.sleep(PROGRAMS_END_S)
+            time.sleep(KILL_GRACE_S)
             for mount in mounts:
                 if mount.type in CAN_BE_SHUT_DOWN:
                     shut_down(mount)
@@ -362,7 +362,7 @@ def _end_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn:
                 unmount_all([mount for mount in left if _identity(mount) in map(_identity, mounts)])
             flush_device(device, number)
             if is_released(device) or (mounts and all(mount.type in CAN_BE_SHUT_DOWN for mount in mounts)):
-                ENDED.mkdir(mode=0o700, parents=True, exist_ok=True)
+                SHUTDOWN_MARKERS.mkdir(mode=0o700, parents=True, exist_ok=True)
                 _proof_path(number).touch()
                 _unmount_later(mounts)  # nobody waits for programs that still use a mount
                 os._exit(0)

@@ -41,11 +41,11 @@ class TimedProtocol(H11Protocol):
 
     def _set_deadline(self, *, is_receiving: bool) -> None:
         if is_receiving and self._deadline is None:
-            self._deadline = self.loop.call_later(self.request_limit_s, self._end)
+            self._deadline = self.loop.call_later(self.request_limit_s, self._abort)
         elif not is_receiving and self._deadline is not None:
             self._deadline.cancel()
             self._deadline = None
 
-    def _end(self) -> None:
+    def _abort(self) -> None:
         with contextlib.suppress(AttributeError):  # Python 3.11.2 raises it if a connection with TLS was closed twice
             self.transport.abort()

@@ -29,16 +29,16 @@ CHECK_INTERVAL_S: Final = 0.01
 RETRY_PAUSE_S: Final = 0.1
 
 
-def end_replicated_disk(minor: int) -> int:
-    """Run `end_now` in a child process. Returns like `file_systems.end_file_system`."""
-    if drbd.is_ended(minor):
+def take_down_in_child(minor: int) -> int:
+    """Run `take_down` in a child process. Returns like `file_systems.force_release`."""
+    if drbd.is_stopped(minor):
         return -1
     child = os.fork()
     if child == 0:
         try:
             os.closerange(0, os.sysconf("SC_OPEN_MAX"))  # if the disk hangs, this process must not keep the sockets
             with contextlib.suppress(OSError):
-                end_now(minor)
+                take_down(minor)
                 os._exit(0)
             time.sleep(RETRY_PAUSE_S)
         finally:  # otherwise this child would continue as a second sentinel
@@ -46,7 +46,7 @@ def end_replicated_disk(minor: int) -> int:
     return os.pidfd_open(child)
 
 
-def end_now(minor: int) -> None:
+def take_down(minor: int) -> None:
     """Take a device down. If it is busy, kill its users and fail all further I/O. Raises OSError.
 
     A busy device stays in the kernel, diskless. Call this again when it is free.
@@ -74,7 +74,7 @@ def end_now(minor: int) -> None:
         problem = "it still has its disk"
     else:
         problem = "its disk hangs" if drbd.is_given_up(minor, status) else _refusal("down", name)  # that would wait
-    if not drbd.is_ended(minor):
+    if not drbd.is_stopped(minor):
         raise OSError(errno.EBUSY, f"/dev/drbd{minor} cannot be stopped: {problem}")
 
 

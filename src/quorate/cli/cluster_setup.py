@@ -13,7 +13,7 @@ from quorate.adapters.profiles import PROFILE_ENVIRONMENT
 from quorate.core.validation.proposal import Proposal
 from quorate.model.base import Damaged, LocalValue, decode
 from quorate.model.problems import Problem, error
-from quorate.runtime.child_programs import Ended
+from quorate.runtime.child_programs import ProgramResult
 from quorate.schema.objects import ClusterStatus
 
 READY_TIMEOUT_S: Final = 120.0
@@ -39,7 +39,7 @@ class ClusterSetup(LocalValue):
     """Further options of `cluster create` for the first node."""
     node_options: Sequence[str]
     """Options that every node gets, such as its ports."""
-    run: Callable[[str, Sequence[str], bytes], Ended]
+    run: Callable[[str, Sequence[str], bytes], ProgramResult]
     say: Callable[[str], None]
     timeout_s: float = READY_TIMEOUT_S
 
@@ -109,5 +109,5 @@ def _options(option: str, networks: Mapping[str, str]) -> list[str]:
     return [word for name, address in networks.items() for word in (option, f"{name}={address}")]
 
 
-def _said(ended: Ended) -> str:
+def _said(ended: ProgramResult) -> str:
     return " ".join((ended.errors or ended.output).decode(errors="replace").split())[-600:] or ended.summary

@@ -131,30 +131,32 @@ def groups_that_do_not_work(view: ClusterView, wall_s: float) -> list[str]:
     return sorted(name for name, cause in causes if cause is not None and cause not in NOT_COUNTED)
 
 
-class Ending(LocalValue):
+class DrillOutcome(LocalValue):
     """The outcome of a drill."""
 
     state: DrillState
     why: str = ""
 
 
-def ending_of(view: ClusterView, drill: Drill, ended: Iterable[EndedInterruption], wall_s: float) -> Ending | None:
+def drill_outcome(
+    view: ClusterView, drill: Drill, ended: Iterable[EndedInterruption], wall_s: float
+) -> DrillOutcome | None:
     """Return the outcome of a drill; None if it is still running. `ended` are the interruptions that are over."""
     if drill.stop:
-        return Ending("interrupted", "somebody stopped it")
+        return DrillOutcome("interrupted", "somebody stopped it")
     for node in sorted(view.nodes.keys() - {drill.node}):
         if (why := _not_ready(view, node, wall_s, drill.node)) is not None:
-            return Ending("interrupted", f"the cluster was not safe any more: {why}")
+            return DrillOutcome("interrupted", f"the cluster was not safe any more: {why}")
     idle, has_happened = groups_that_do_not_work(view, wall_s), _has_happened(view, drill, ended)
     if has_happened and not idle:
-        return Ending("succeeded")
+        return DrillOutcome("succeeded")
     if drill.kind == "crash" and not idle and wall_s - drill.began_s >= CRASH_TIMEOUT_S:
-        return Ending("failed", "the resource has not failed; perhaps it has no process of its own")
+        return DrillOutcome("failed", "the resource has not failed; perhaps it has no process of its own")
     if -CLOCK_DIFFERENCE_S <= wall_s - drill.began_s < DRILL_TIMEOUT_S:
         return None
     if idle:
-        return Ending("failed", f"these groups did not work again in time: {', '.join(idle)}")
-    return Ending("failed", "the node did not execute it, or did not return in time")
+        return DrillOutcome("failed", f"these groups did not work again in time: {', '.join(idle)}")
+    return DrillOutcome("failed", "the node did not execute it, or did not return in time")
 
 
 def _has_happened(view: ClusterView, drill: Drill, ended: Iterable[EndedInterruption]) -> bool:
@@ -183,7 +185,7 @@ def _during(drill: Drill, ended: Iterable[EndedInterruption]) -> list[EndedInter
 
 
 def with_result(
-    view: ClusterView, drill: Drill, ending: Ending, ended: Iterable[EndedInterruption], wall_s: float
+    view: ClusterView, drill: Drill, outcome: DrillOutcome, ended: Iterable[EndedInterruption], wall_s: float
 ) -> Drill:
     """Return the record of a finished drill, with the downtime of each group."""
     away_ms: dict[str, int] = {}
@@ -194,8 +196,8 @@ def with_result(
     groups = sorted(away_ms.items(), key=lambda entry: (-entry[1], entry[0]))
     return replace(
         drill,
-        state=ending.state,
-        why=ending.why,
+        state=outcome.state,
+        why=outcome.why,
         ended_s=wall_s,
         groups=tuple(DrilledGroup(name=name, away_ms=time_ms) for name, time_ms in groups),
     )

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from quorate.core.authority.messages import GroupLimit, Report, SuspendLimits
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.required_proof import required_level
-from quorate.core.network.outdated_records import ending_nodes, nodes_without_lease, silent_nodes
+from quorate.core.network.outdated_records import nodes_without_lease, silent_nodes, stuck_stopping_nodes
 from quorate.core.placement.replicas import has_replica
 
 
@@ -33,7 +33,7 @@ def note_suspended(view: ClusterView, node: int, report: Report) -> None:
     view.suspended_nodes = others if report.suspended is None else others | {node}
     view.lapsed_nodes = view.suspended_nodes | nodes_without_lease(view, node, report)
     view.silent_nodes = silent_nodes(view, node, report)
-    view.ending_nodes = ending_nodes(view, node, report)
+    view.ending_nodes = stuck_stopping_nodes(view, node, report)
     view.suspended_groups = frozenset(groups)
 
 

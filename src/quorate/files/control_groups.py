@@ -95,7 +95,7 @@ def kill_processes_in(directory: Path) -> bool:
     return _write(directory / "cgroup.kill", "1")
 
 
-def end_control_group(directory: Path) -> bool:
+def destroy_cgroup(directory: Path) -> bool:
     """Kill a cgroup's processes, and try to remove it. Repeat until it returns True. Raises OSError.
 
     Only an empty cgroup can be removed, and nothing can join it afterwards. So True proves that all processes have

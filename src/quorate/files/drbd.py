@@ -96,7 +96,7 @@ def read_status(minor: int) -> Status | None:
         return None
 
 
-def is_ended(minor: int) -> bool:
+def is_stopped(minor: int) -> bool:
     """Return True if a device can neither write nor block a write: down, or diskless and StandAlone."""
     status = read_status(minor)
     if status is None:
@@ -112,9 +112,9 @@ def is_given_up(minor: int, status: Status) -> bool:
     return status.disk == "Failed" and (marks_of(minor) / FAILED).exists()
 
 
-def is_ended_device(number: int) -> bool:
-    """Return True if this device number belongs to a DRBD device that `is_ended`."""
-    return os.major(number) == MAJOR and is_ended(os.minor(number))
+def is_stopped_device(number: int) -> bool:
+    """Return True if this device number belongs to a DRBD device that `is_stopped`."""
+    return os.major(number) == MAJOR and is_stopped(os.minor(number))
 
 
 def marks_of(minor: int) -> Path:

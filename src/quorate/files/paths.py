@@ -148,7 +148,7 @@ def read_start(path: str, limit_bytes: int) -> bytes:
         return file.read(limit_bytes)
 
 
-def read_end(path: str, limit_bytes: int) -> bytes:
+def read_tail(path: str, limit_bytes: int) -> bytes:
     """Return the last `limit_bytes` of a regular file. Raises OSError, UnsafePath."""
     with locate_file(path) as location:
         descriptor = open_regular(location.directory, location.name, os.O_RDONLY)

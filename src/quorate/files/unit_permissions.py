@@ -146,7 +146,7 @@ def forbid_start(unit: str) -> None:
     permission_path(unit).unlink(missing_ok=True)
 
 
-def end_unit(unit: str, cgroup: str) -> int:
+def kill_and_forbid(unit: str, cgroup: str) -> int:
     """Forbid the unit, and kill its processes until systemd has removed its cgroup. Raises OSError.
 
     Return a pidfd that becomes readable once the cgroup is gone, or -1 if it does not exist. One kill is not enough,

@@ -76,9 +76,9 @@ def _loaded() -> socket.socket:
         argv = python_module("quorate.cli.forked_commands", str(there.fileno()))
         process = subprocess.Popen(argv, pass_fds=[there.fileno()], stdin=subprocess.DEVNULL, start_new_session=True)
 
-    def end() -> None:
+    def stop() -> None:
         here.close()
         process.wait()
 
-    atexit.register(end)
+    atexit.register(stop)
     return here

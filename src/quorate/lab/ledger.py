@@ -23,7 +23,7 @@ from typing import Final
 from quorate.adapters.process.proc import stat_fields
 from quorate.lab import cgroup
 
-END_LIMIT_S: Final = 10.0
+EXIT_TIMEOUT_S: Final = 10.0
 """Seconds to wait for a killed process to exit. One that takes longer is blocked in the kernel."""
 
 
@@ -58,7 +58,7 @@ class Process:
             try:
                 if self.alive:  # checked after opening, so that the pidfd is certainly this process's
                     signal.pidfd_send_signal(handle, signal.SIGKILL)
-                    select.select([handle], [], [], END_LIMIT_S)
+                    select.select([handle], [], [], EXIT_TIMEOUT_S)
             finally:
                 os.close(handle)
 

@@ -72,7 +72,7 @@ class VirtualMachines(Namespaces):
         if not own.exists():
             self._make_disks(machine)
         self._make_groups(self._group_of(machine))
-        self._end_connection(machine)
+        self._close_ssh(machine)
         options = [f"systemd.mask={systemd_machine.UNIT}"] if bare else []
         argv = qemu.command(self._directory, machine, self._hardware, options, datetime.now(UTC).timestamp())
         switch = str(self._first(self._switch_machine).pid)
@@ -102,7 +102,7 @@ class VirtualMachines(Namespaces):
         """Kill QEMU. The machine loses whatever its kernel has not written to disk."""
         self._require_node(machine)
         self._first(machine).kill()
-        self._end_connection(machine)
+        self._close_ssh(machine)
 
     @override
     def is_frozen(self, machine: Machine) -> bool:
@@ -212,7 +212,7 @@ class VirtualMachines(Namespaces):
         ssh = ("ssh", "-F", "none", "-i", str(key), *options, f"root@{address}")
         return self.network_command(self._client, (*ssh, *argv))
 
-    def _end_connection(self, machine: Machine) -> None:
+    def _close_ssh(self, machine: Machine) -> None:
         """Close the shared ssh master connection, which would not notice that the machine is off."""
         subprocess.run(self._ssh(machine, "-O", "exit"), capture_output=True, check=False, stdin=subprocess.DEVNULL)
 

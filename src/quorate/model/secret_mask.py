@@ -44,7 +44,7 @@ class SecretMask:
         hidden = self.hide(text)
         return hidden if len(hidden) <= limit else hidden[: limit - 1] + "…"
 
-    def open_end(self, data: bytes) -> int:
+    def partial_match_length(self, data: bytes) -> int:
         """Return the length of the longest suffix of the data that could be a prefix of a secret."""
         return _longest_beginning(data[max(data.rfind(b"\n") + 1, len(data) - self._longest) :], self._forms)
 
@@ -74,7 +74,7 @@ class MaskedStream:
     def feed(self, data: bytes, *, is_last: bool = False) -> bytes:
         """Mask a chunk. A suffix that could start a secret is held back until the next call."""
         data, at, pieces = self._kept + data, self._passed, list[bytes]()
-        until = len(data) if is_last else len(data) - self._mask.open_end(data)
+        until = len(data) if is_last else len(data) - self._mask.partial_match_length(data)
         for begin, end in self._mask.places(data):
             if begin >= until:
                 break
@@ -89,15 +89,15 @@ class MaskedStream:
         return b"".join(pieces)
 
 
-def complete_lines(data: bytes, limit: int, *, keeps_end: bool = False) -> str:
+def complete_lines(data: bytes, limit: int, *, keep_tail: bool = False) -> str:
     """Decode output that was read up to `limit` bytes, and drop the line that the limit cut.
 
-    That line could contain part of a secret. With `keeps_end`, the data are the tail of the output.
+    That line could contain part of a secret. With `keep_tail`, the data are the tail of the output.
     """
     if len(data) < limit:
         return data.decode(errors="replace")
-    kept = data.partition(b"\n")[2] if keeps_end else data[: data.rfind(b"\n") + 1]
-    return ("…{}" if keeps_end else "{}…").format(kept.decode(errors="replace"))
+    kept = data.partition(b"\n")[2] if keep_tail else data[: data.rfind(b"\n") + 1]
+    return ("…{}" if keep_tail else "{}…").format(kept.decode(errors="replace"))
 
 
 def _longest_beginning(data: bytes, forms: Sequence[bytes]) -> int:

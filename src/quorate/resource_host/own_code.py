@@ -31,7 +31,7 @@ NAME: Final = "quorate-type-"
 """The name prefix of these cgroups."""
 OLD_S: Final = 60.0
 """The age at which an empty cgroup counts as stale rather than new."""
-END_LIMIT_S: Final = 1.0
+KILL_TIMEOUT_S: Final = 1.0
 """The timeout for killed processes to exit."""
 
 
@@ -48,7 +48,7 @@ class OwnCode:
         self._is_active = False
         with contextlib.suppress(OSError):
             previous = Path(record.read_text())
-            _end_processes(previous)
+            _kill_processes(previous)
             previous.rmdir()
         _, hard = resource.getrlimit(resource.RLIMIT_DATA)
         resource.setrlimit(resource.RLIMIT_DATA, (MEMORY_BYTES, hard))
@@ -70,13 +70,13 @@ class OwnCode:
         Return the number of killed processes.
         """
         was_active, self._is_active = self._is_active, active
-        return _end_processes(self._group) if was_active and not active and self._group is not None else 0
+        return _kill_processes(self._group) if was_active and not active and self._group is not None else 0
 
     def close(self) -> None:
         """Kill the processes and remove the cgroup, because this host is exiting."""
         if self._group is not None:
             with contextlib.suppress(OSError):
-                _end_processes(self._group)
+                _kill_processes(self._group)
                 Path(os.environ[GROUP_VARIABLE]).write_text("0")
                 self._group.rmdir()
                 if self._record.read_text() == str(self._group):  # after an upgrade, the file belongs to the next host
@@ -91,13 +91,13 @@ def _remove_old_groups(parent: Path) -> None:
                 group.rmdir()
 
 
-def _end_processes(group: Path) -> int:
+def _kill_processes(group: Path) -> int:
     """Kill all processes in a cgroup except this one, and return their number. Raises OSError."""
     pids_max = (group / "pids.max").read_text()
     (group / "pids.max").write_text("0")  # no process can fork meanwhile
     killed: set[int] = set()
     unread: set[int] = set()
-    deadline_s = time.monotonic() + END_LIMIT_S
+    deadline_s = time.monotonic() + KILL_TIMEOUT_S
     try:
         while time.monotonic() < deadline_s:
             others = {int(pid) for pid in (group / "cgroup.procs").read_text().split()} - {os.getpid()}
@@ -105,7 +105,7 @@ def _end_processes(group: Path) -> int:
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(pid, signal.SIGKILL)  # noqa: TID251 - of its own control group
             killed |= others
-            unread = {pid for pid in unread | others if not _has_ended(pid)}
+            unread = {pid for pid in unread | others if not _reap(pid)}
             if not others and not unread:
                 break
             time.sleep(0.001)
@@ -114,7 +114,7 @@ def _end_processes(group: Path) -> int:
     return len(killed)
 
 
-def _has_ended(pid: int) -> bool:
+def _reap(pid: int) -> bool:
     """Reap a child process. A zombie stays in the cgroup until it is reaped.
 
     Return True if the process has exited, or is not our child.

@@ -87,7 +87,7 @@ class Runner:
         self.calls = CallTable()
         self.known_secrets = SecretRegistry()
         self._instances: dict[str, Instance] = {}
-        self._ends: dict[str, tuple[Callable[[], Awaitable[None]], ...]] = {}
+        self._cleanups: dict[str, tuple[Callable[[], Awaitable[None]], ...]] = {}
         """The cleanup functions of each resource, in order. Programs come first, because they use file systems and
         addresses."""
         self._reading = defaultdict[str, asyncio.Lock](asyncio.Lock)
@@ -140,10 +140,10 @@ class Runner:
             await self._server.start(self._settings.socket)
             await self._stopping.wait()
             for instance in self._instances.values():
-                instance.handle_event(phases.EndWanted("the resource host is stopping"))
+                instance.handle_event(phases.TerminateRequested("the resource host is stopping"))
             for instance in list(self._instances.values()):
                 await instance.offline_event.wait()
-                await instance.end_standby()
+                await instance.terminate_standby()
             if self._tasks:  # the daemon stops a deleted resource's host while its type still cleans up
                 await asyncio.wait(self._tasks, timeout=CLOSE_TIMEOUT_S)
         finally:
@@ -256,7 +256,7 @@ class Runner:
         mounts = HostedMounts(
             resource_id, self._handles, lease_is_valid, log_output, send_request, instance.note_disk_hang, self.outages
         )
-        self._ends[resource_id] = (processes.end_all, units.end_all, mounts.end_all, addresses.end_all)
+        self._cleanups[resource_id] = (processes.kill_all, units.kill_all, mounts.cut_all, addresses.remove_all)
         reservations = HostedReservations(resource_id, lease_is_valid, log_output)
         authority = DerivedCa(resource_id, instance.spec.node, self._settings.heartbeat_keys.read_bytes)
         return Facilities(processes, addresses, units, mounts, reservations, HostedValues(send_request), authority)
@@ -271,9 +271,9 @@ class Runner:
         """Release the locks that the programs of a resource have taken."""
         self._requests.release_locks(instance)
 
-    async def end_by_force(self, resource_id: str) -> None:
+    async def force_cleanup(self, resource_id: str) -> None:
         """Forcibly remove everything that a resource holds, bypassing its type. Raises OSError."""
-        for end in self._ends[resource_id]:
+        for end in self._cleanups[resource_id]:
             await end()
 
     # Commands
@@ -337,7 +337,7 @@ class Runner:
         try:
             return await instance.search(action)
         finally:
-            del self._ends[instance.resource_id]
+            del self._cleanups[instance.resource_id]
             self._sockets.pop(instance.resource_id).close()
 
     def _prepare(self, command: channel.Prepare) -> None:
@@ -416,7 +416,7 @@ class Runner:
                 instance.handle_event(phases.OfflineWanted(command.reason))
             case channel.Terminate():
                 instance.token = command.token
-                instance.handle_event(phases.EndWanted("killed on request"))
+                instance.handle_event(phases.TerminateRequested("killed on request"))
             case _ as unreachable:
                 assert_never(unreachable)
 
@@ -507,9 +507,9 @@ class Runner:
     def _lease_over(self, resources: frozenset[str]) -> None:
         for instance in self._instances.values():
             if instance.resource_id in resources and instance.resource.phase is not phases.Phase.OFFLINE:
-                instance.handle_event(phases.EndWanted("this node's lease has expired"))
+                instance.handle_event(phases.TerminateRequested("this node's lease has expired"))
             elif instance.resource_id in resources and instance.replica is not None:
-                ending = start_task(instance.end_standby(), f"end standby {instance.resource_id}")
+                ending = start_task(instance.terminate_standby(), f"end standby {instance.resource_id}")
                 if instance.resource_id not in self._opening:  # the next command must not start it meanwhile
                     self._before_commands(instance.resource_id, ending)
 

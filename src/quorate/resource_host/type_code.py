@@ -20,7 +20,7 @@ UNMASKED_LIMIT: Final = 100_000
 """The maximum length of a text that the host keeps. `SecretRegistry` truncates it further after masking it."""
 
 
-class WouldEndHost(Exception):
+class WrappedBaseException(Exception):
     """Wraps a BaseException, such as SystemExit, that a resource type raised. That exception is its `__cause__`.
 
     The resource host handles it like any other exception from a resource type.
@@ -40,12 +40,12 @@ async def call_type(call: Callable[[], Awaitable[Result]]) -> Result:
     try:
         return await call()
     except (SystemExit, KeyboardInterrupt) as cause:
-        raise WouldEndHost from cause
+        raise WrappedBaseException from cause
     except asyncio.CancelledError as cause:
         task = asyncio.current_task()
         if task is None or task.cancelling():
             raise
-        raise WouldEndHost from cause
+        raise WrappedBaseException from cause
 
 
 def readable(what: object) -> str:

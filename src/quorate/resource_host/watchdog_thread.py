@@ -152,7 +152,7 @@ class WatchdogThread:
             self._call_in_loop(lambda: self._on_lease_over(over))
         self._expired = over
         if now_s > self._expired_since_s + lease.end_limit_s:
-            _end(
+            _exit(
                 EXIT_LEASE_OVER,
                 lambda: _print_error(
                     f"the lease has expired, but these resources are not stopped yet: {', '.join(sorted(over))}"
@@ -196,14 +196,14 @@ class WatchdogThread:
             _print_error(f"deadlock: {named}")
             faulthandler.dump_traceback(file=sys.stderr, all_threads=True)
 
-        _end(EXIT_DEADLOCK, write_report)
+        _exit(EXIT_DEADLOCK, write_report)
 
 
 def _print_error(text: str) -> None:
     print(f"quorate host: {text}", file=sys.stderr, flush=True)  # noqa: T201 - it has no other voice any more
 
 
-def _end(code: int, write_report: Callable[[], None]) -> None:
+def _exit(code: int, write_report: Callable[[], None]) -> None:
     """Exit the resource host, even if `write_report` fails, for example because the disk is full."""
     try:
         write_report()

@@ -174,11 +174,11 @@ class Container(SandboxedService):
             return
         source = ("load", "--quiet", "--input", settings.archive) if settings.archive else ("pull", settings.image)
         step = self._podman(*source, timeout_ms=IMAGE_TIMEOUT_MS)
-        end = await wait_with_progress(self.context, "the node gets the image", step)
-        if end.exit_code != 0:
-            raise CannotComeOnlineHere(f"this node has no image {settings.image}, and cannot get it: {end.text}")
+        result = await wait_with_progress(self.context, "the node gets the image", step)
+        if result.exit_code != 0:
+            raise CannotComeOnlineHere(f"this node has no image {settings.image}, and cannot get it: {result.text}")
         if (await self._podman(*has_image)).exit_code != 0:
-            raise CannotComeOnlineHere(f"{settings.archive} does not contain the image {settings.image}: {end.text}")
+            raise CannotComeOnlineHere(f"{settings.archive} does not contain the image {settings.image}: {result.text}")
 
     async def _run(self, settings: Settings) -> None:
         secret = await self.context.secret("secret_environment")
@@ -206,13 +206,13 @@ class Container(SandboxedService):
             uses_cluster=False,
         )
         assert self._sandbox is not None
-        end = await self._sandbox.call(program, limit_ms=CALL_TIMEOUT_MS)
-        if end.exit_code != 0 and "conmon exited prematurely" in end.text:
+        result = await self._sandbox.call(program, limit_ms=CALL_TIMEOUT_MS)
+        if result.exit_code != 0 and "conmon exited prematurely" in result.text:
             # Podman 5 fails once when it notices that the previous container was killed.
-            end = await self._sandbox.call(program, limit_ms=CALL_TIMEOUT_MS)
-        if end.exit_code != 0:
-            raise ResourceFailed(f"the container did not start: {end.text}")
-        for line in end.output.splitlines():
+            result = await self._sandbox.call(program, limit_ms=CALL_TIMEOUT_MS)
+        if result.exit_code != 0:
+            raise ResourceFailed(f"the container did not start: {result.text}")
+        for line in result.output.splitlines():
             if not _ID.fullmatch(line):  # early output of the container
                 self.context.log(line)
 
@@ -225,8 +225,8 @@ class Container(SandboxedService):
             argv = ("rm", "--force", "--ignore", "--time", str(grace_s), self._name)
             step = self._podman(*argv, timeout_ms=grace_s * 1000 + CALL_TIMEOUT_MS)
             try:
-                end = await wait_with_progress(self.context, "waiting for the container to stop", step)
-                problem = end.text if end.exit_code != 0 else ""
+                result = await wait_with_progress(self.context, "waiting for the container to stop", step)
+                problem = result.text if result.exit_code != 0 else ""
             except FacilityError as refusal:
                 problem = str(refusal)
             if problem:
@@ -241,10 +241,10 @@ class Container(SandboxedService):
         if self._sandbox.running:
             return True
         try:
-            end = await self._podman("inspect", "--format", "{{.State.ExitCode}}", self._name)
+            result = await self._podman("inspect", "--format", "{{.State.ExitCode}}", self._name)
         except CannotStart:  # the whole sandbox was killed
             return False
-        raise ResourceFailed(f"the container has exited with the code {end.text}")
+        raise ResourceFailed(f"the container has exited with the code {result.text}")
 
     async def _podman(self, *argv: str, timeout_ms: int = CALL_TIMEOUT_MS) -> CallEnd:
         assert self._sandbox is not None

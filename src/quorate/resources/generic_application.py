@@ -230,7 +230,7 @@ class GenericApplication(ResourceType):
             max_memory_mib=settings.max_memory_mib,
         )
         try:
-            self._program = await self.context.processes.start(program, self._ended)
+            self._program = await self.context.processes.start(program, self._on_exit)
         except CannotStart as problem:
             raise ResourceFailed(str(problem)) from problem
         except CannotLimit as problem:
@@ -280,7 +280,7 @@ class GenericApplication(ResourceType):
             self._limits_reached = limits
         return True
 
-    def _ended(self, end: ProgramEnd) -> None:
+    def _on_exit(self, end: ProgramEnd) -> None:
         if self._stopping:
             return
         what = f"the program {end.words}"

@@ -173,14 +173,14 @@ class GenericScript(SandboxedService):
         )
         doing = f"calling {settings.script} {action}"
         report_waiting(self.context, doing)
-        end = await wait_with_progress(self.context, doing, self._sandbox.call(program, limit_ms=timeout_ms))
+        result = await wait_with_progress(self.context, doing, self._sandbox.call(program, limit_ms=timeout_ms))
         if action != "status":
-            for line in end.output.splitlines():
+            for line in result.output.splitlines():
                 self.context.log(line)
-        return end
+        return result
 
 
-def _failure(action: str, end: CallEnd) -> str:
+def _failure(action: str, result: CallEnd) -> str:
     """Describe a failed call, including the last line of its output."""
-    last = end.output.strip().rpartition("\n")[2]
-    return f"the script {end.words} when it was called with {action}" + (f": {last}" if last else "")
+    last = result.output.strip().rpartition("\n")[2]
+    return f"the script {result.words} when it was called with {action}" + (f": {last}" if last else "")

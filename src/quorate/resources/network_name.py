@@ -184,7 +184,7 @@ class NetworkName(ResourceType):
             self._updates.cancel()
             await asyncio.wait({self._updates})
             self._updates = None
-        await self._end_program()
+        await self._kill_nsupdate()
 
     @override
     async def deleted(self) -> None:
@@ -261,19 +261,19 @@ class NetworkName(ResourceType):
                 uses_cluster=False,
             )
             self._sandbox = await self.context.processes.open_sandbox(lambda: None)
-            end = await self._sandbox.call(program, limit_ms=CALL_TIMEOUT_MS)
+            result = await self._sandbox.call(program, limit_ms=CALL_TIMEOUT_MS)
         except (ResourceProblem, FacilityError, OSError) as problem:
             return str(problem)
         finally:
-            await self._end_program()
-        if end.exit_code == 0:
+            await self._kill_nsupdate()
+        if result.exit_code == 0:
             return ""
-        if end.exit_code == PROGRAM_MISSING:
+        if result.exit_code == PROGRAM_MISSING:
             return f"the program nsupdate is missing on this node: {install_step('bind9-dnsutils')}"
-        lines = [line.strip("; ") for line in end.output.splitlines()]
-        return f"{settings.server} port {settings.port}: {'; '.join(filter(None, lines)) or f'nsupdate {end.words}'}"
+        lines = [line.strip("; ") for line in result.output.splitlines()]
+        return f"{settings.server} port {settings.port}: {'; '.join(filter(None, lines)) or f'nsupdate {result.words}'}"
 
-    async def _end_program(self) -> None:
+    async def _kill_nsupdate(self) -> None:
         if self._sandbox is not None:
             await self._sandbox.kill()
             self._sandbox = None

@@ -65,11 +65,11 @@ class ProbePort(SandboxedService):
         assert self._sandbox is not None
         port = str(self.context.properties["port"])
         arguments = (sys.executable, "-I", "-S", probe_server.__file__, port)
-        end = await self._sandbox.call(
+        result = await self._sandbox.call(
             Program(arguments=arguments, user="", uses_cluster=False), limit_ms=START_TIMEOUT_MS
         )
-        if end.exit_code != 0:
-            raise ResourceFailed(f"port {port} cannot be opened: {end.text}")
+        if result.exit_code != 0:
+            raise ResourceFailed(f"port {port} cannot be opened: {result.text}")
         self._left_processes = True
 
     @override

@@ -71,7 +71,7 @@ class SystemdUnit(ResourceType):
 
     async def _start(self) -> None:
         try:
-            start = self.context.units.start(self.unit, self._ended)
+            start = self.context.units.start(self.unit, self._on_exit)
             await wait_with_progress(self.context, f"waiting for systemd to start {self.unit}", start)
         except UnitMissing as problem:
             raise CannotComeOnlineHere(str(problem)) from problem
@@ -97,7 +97,7 @@ class SystemdUnit(ResourceType):
         """Return True if systemd reports the unit as active."""
         return await self.context.units.running(self.unit)
 
-    def _ended(self, why: str) -> None:
+    def _on_exit(self, why: str) -> None:
         self.context.report_failure("general", why)
 
 

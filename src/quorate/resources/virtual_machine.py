@@ -186,9 +186,9 @@ class VirtualMachine(ResourceType):
         if (process := await in_thread(machine_process, domain)) is None:
             raise ResourceFailed(f"the process of the virtual machine {domain} is unknown")
         self._stopping = False
-        self._process = await self.context.processes.hold(process.pid, self._ended)
+        self._process = await self.context.processes.hold(process.pid, self._on_exit)
 
-    def _ended(self) -> None:
+    def _on_exit(self) -> None:
         if not self._stopping:
             self.context.report_failure("general", "the virtual machine has stopped")
 

@@ -33,7 +33,7 @@ _ERRORS: Final = {"apart": subprocess.PIPE, "in output": subprocess.STDOUT, "dro
 
 
 @dataclass(frozen=True)
-class Ended:
+class ProgramResult:
     """The result of a subprocess. `status` is negative for a signal, and None if it was killed at a limit."""
 
     status: int | None
@@ -52,7 +52,7 @@ class ChildProgram:
     timeout_s: float
     max_bytes: int = MAX_BYTES
     """Maximum size of stdout and of stderr. The program is killed if it prints more."""
-    keeps_end: bool = False
+    keep_tail: bool = False
     """If set, keep the last `max_bytes` of excess output instead of killing the program."""
     input: bytes = b""
     errors: Literal["apart", "in output", "dropped"] = "apart"
@@ -70,7 +70,7 @@ class ChildProgram:
     must_die: bool = False
     """Wait indefinitely for a killed program, because it is unsafe to continue before it is gone."""
 
-    async def run(self) -> Ended:
+    async def run(self) -> ProgramResult:
         """Run the program until it exits or hits a limit. Raises OSError if it cannot start."""
         import asyncio
 
@@ -93,7 +93,7 @@ class ChildProgram:
                 await follow(run.dying())
         return run.result()
 
-    def run_blocking(self) -> Ended:
+    def run_blocking(self) -> ProgramResult:
         """Like `run`, but blocking. Raises Abandoned if the task that awaits this thread is cancelled."""
         threads = sys.modules.get("quorate.runtime.threads")  # it loads asyncio; without it, no work is abandoned
         with contextlib.ExitStack() as owned:
@@ -144,12 +144,12 @@ class _Run:
 
     def living(self) -> Iterator[float]:
         program, has_ended = self._program, False
-        end_s, unsent = boot_time_s() + program.timeout_s, program.input
+        deadline_s, unsent = boot_time_s() + program.timeout_s, program.input
         while True:
-            is_late = boot_time_s() >= end_s  # what the program has done until now still counts
+            is_late = boot_time_s() >= deadline_s  # what the program has done until now still counts
             for number, _ in self.events.poll(0):
                 if number == self._handle:
-                    has_ended, end_s = True, min(end_s, boot_time_s() + program.linger_s)
+                    has_ended, deadline_s = True, min(deadline_s, boot_time_s() + program.linger_s)
                     self.events.unregister(number)
                 elif self._pipes[number] is self._process.stdin:
                     try:
@@ -164,7 +164,7 @@ class _Run:
                 self._limit = f"did not exit within {program.timeout_s:g} s"
             if is_late or self._limit or (has_ended and not self._pipes):
                 break
-            yield max(0.0, end_s - boot_time_s())
+            yield max(0.0, deadline_s - boot_time_s())
         if has_ended and program.leaves_children:
             self._process.wait()
 
@@ -173,7 +173,7 @@ class _Run:
         kept += (part := os.read(number, 1 << 16))
         if not part:
             self._close(number)
-        elif self._program.keeps_end:
+        elif self._program.keep_tail:
             del kept[: -self._program.max_bytes]
         elif len(kept) > self._program.max_bytes:
             self._limit = f"printed more than {self._program.max_bytes} bytes"
@@ -186,8 +186,8 @@ class _Run:
         self._kill()
         for number in list(self._pipes):
             self._close(number)
-        end_s = boot_time_s() + KILL_TIMEOUT_S
-        while self._process.poll() is None and (self._program.must_die or boot_time_s() < end_s):
+        deadline_s = boot_time_s() + KILL_TIMEOUT_S
+        while self._process.poll() is None and (self._program.must_die or boot_time_s() < deadline_s):
             yield _STEP_S
 
     def _kill(self) -> None:
@@ -200,9 +200,11 @@ class _Run:
         if self._process.poll() is None:
             threading.Thread(target=self._process.wait, daemon=True).start()
 
-    def result(self) -> Ended:
+    def result(self) -> ProgramResult:
         status = None if self._limit else self._process.returncode
-        return Ended(status, bytes(self._output), bytes(self._errors), self._limit or f"exited with status {status}")
+        return ProgramResult(
+            status, bytes(self._output), bytes(self._errors), self._limit or f"exited with status {status}"
+        )
 
 
 async def start_owned(
@@ -213,7 +215,7 @@ async def start_owned(
     descriptors: tuple[int, ...] = (),
     line_bytes: int = 0,
 ) -> Process:
-    """Start a program that runs until `end_owned` is called or this process exits. Raises OSError.
+    """Start a program that runs until `stop_owned` is called or this process exits. Raises OSError.
 
     It writes to `output`, or inherits stdout and stderr. With `line_bytes`, it has no terminal and is connected through
     pipes, for lines of at most this length.
@@ -228,7 +230,7 @@ async def start_owned(
     )  # fmt: skip
 
 
-async def end_owned(process: Process, timeout_s: float) -> None:
+async def stop_owned(process: Process, timeout_s: float) -> None:
     """Stop a `start_owned` program with SIGTERM, then SIGKILL after `timeout_s` or on cancellation."""
     import asyncio
 

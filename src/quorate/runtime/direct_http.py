@@ -32,8 +32,8 @@ KEEP_S: Final = 4.0
 class _Reader(io.RawIOBase):
     """Reads one response from a socket, within the request's timeouts."""
 
-    def __init__(self, connection: socket.socket, silence_s: float, end_s: float) -> None:
-        self._connection, self._silence_s, self._end_s = connection, silence_s, end_s
+    def __init__(self, connection: socket.socket, silence_s: float, deadline_s: float) -> None:
+        self._connection, self._silence_s, self._deadline_s = connection, silence_s, deadline_s
 
     @override
     def readable(self) -> bool:
@@ -41,7 +41,7 @@ class _Reader(io.RawIOBase):
 
     @override
     def readinto(self, buffer: WriteableBuffer, /) -> int:
-        if (left_s := min(self._silence_s, self._end_s - boot_time_s())) <= 0:
+        if (left_s := min(self._silence_s, self._deadline_s - boot_time_s())) <= 0:
             raise TimeoutError("timed out")
         self._connection.settimeout(left_s)
         return self._connection.recv_into(buffer)
@@ -111,13 +111,13 @@ class DirectHttpClient:
     def send(self, request: HttpRequest) -> HttpResponse:
         """Send a request and return the response. Raises NoResponse."""
         content = bytearray()
-        with self.stream(request, end_s=boot_time_s() + request.timeout_s) as (status, parts):
+        with self.stream(request, deadline_s=boot_time_s() + request.timeout_s) as (status, parts):
             while wants_more(request, content) and (part := next(parts, None)) is not None:
                 content += part
         return HttpResponse(status, bytes(content[: request.max_bytes]))
 
     @contextlib.contextmanager
-    def stream(self, request: HttpRequest, end_s: float = float("inf")) -> Iterator[tuple[int, Iterator[bytes]]]:
+    def stream(self, request: HttpRequest, deadline_s: float = float("inf")) -> Iterator[tuple[int, Iterator[bytes]]]:
         """Stream a response: yield its status code and an iterator of chunks. Raises NoResponse."""
         with _failures(was_sent=False):
             connection = self._kept_connection() or self._connect(request)
@@ -126,7 +126,7 @@ class DirectHttpClient:
             with _failures(was_sent=True):
                 connection.settimeout(silence_s)
                 _write(connection, request)
-                response = _Response(_Reader(connection, silence_s, end_s))
+                response = _Response(_Reader(connection, silence_s, deadline_s))
                 yield response.status, response.parts()
                 is_kept = response.leaves_connection_usable
         finally:

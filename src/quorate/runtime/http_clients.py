@@ -23,7 +23,7 @@ from quorate.runtime.tls_socket import without_leak
 # fails in Python 3.11 if another thread does the same. Here, the lock of this module keeps other threads out.
 importlib.import_module("httpcore2")
 
-_end_s: Final = ContextVar[float | None]("end_s", default=None)
+_deadline_s: Final = ContextVar[float | None]("end_s", default=None)
 """Deadline of this thread's blocking request."""
 
 
@@ -98,14 +98,14 @@ class BlockingHttpClient:
 
     def send(self, request: HttpRequest) -> HttpResponse:
         """Send a request and return the response. Raises NoResponse."""
-        content, previous = bytearray(), _end_s.set(boot_time_s() + request.timeout_s)
+        content, previous = bytearray(), _deadline_s.set(boot_time_s() + request.timeout_s)
         try:
             with _failures(), self._http.stream(**_options(request, _limit_reading)) as response:
                 parts = response.iter_raw()
                 while wants_more(request, content) and (part := next(parts, None)) is not None:
                     content += part
         finally:
-            _end_s.reset(previous)
+            _deadline_s.reset(previous)
         return HttpResponse(response.status_code, bytes(content[: request.max_bytes]))
 
 
@@ -115,7 +115,9 @@ def _limit_reading(event: str, details: Mapping[str, Any]) -> None:
         unlimited = connection.read
 
         def read(max_bytes: int, timeout: float) -> bytes:
-            if (end_s := _end_s.get()) is not None and (timeout := min(timeout, end_s - boot_time_s())) <= 0:
+            if (deadline_s := _deadline_s.get()) is not None and (
+                timeout := min(timeout, deadline_s - boot_time_s())
+            ) <= 0:
                 raise TimeoutError
             return bytes(unlimited(max_bytes, timeout))
 

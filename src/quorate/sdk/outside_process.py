@@ -39,7 +39,7 @@ class OutsideProcess:
         try:
             for number, timeout_s in ((stop_signal, grace_s), (signal.SIGKILL, KILL_LIMIT_S)):
                 signal.pidfd_send_signal(self._handle, number)  # noqa: TID251 - see above
-                if await self._has_ended(timeout_s):
+                if await self._wait_for_exit(timeout_s):
                     return
         except ProcessLookupError:
             return
@@ -49,11 +49,11 @@ class OutsideProcess:
             self.close()
         raise ResourceFailed(f"process {self.pid} ({self.program}) does not end")
 
-    async def _has_ended(self, limit_s: float) -> bool:
+    async def _wait_for_exit(self, limit_s: float) -> bool:
         loop = asyncio.get_running_loop()
-        end_s = loop.time() + limit_s
+        deadline_s = loop.time() + limit_s
         while not select.select([self._handle], [], [], 0)[0]:
-            if loop.time() >= end_s:
+            if loop.time() >= deadline_s:
                 return False
             await asyncio.sleep(CHECK_INTERVAL_S)
         return True

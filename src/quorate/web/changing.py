@@ -104,13 +104,13 @@ class Changing:
 
     async def end_session(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Preview or end a user's session."""
-        return await self._end(
+        return await self._removal_dialog(
             request, session, form, "End session {}", "DELETE", ("sessions",), ("user", "revoke", "--session"), "/users"
         )
 
     async def revoke_token(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Preview or revoke a join token."""
-        return await self._end(
+        return await self._removal_dialog(
             request, session, form, "Revoke token {}", "POST", ("tokens", "revoke"), ("token", "revoke")
         )
 
@@ -124,7 +124,7 @@ class Changing:
 
     async def stop_drill(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Preview or stop a drill."""
-        return await self._end(
+        return await self._removal_dialog(
             request, session, form, "Stop drill {}", "POST", ("drills", "stop"), ("drill", "stop"), "/drills"
         )
 
@@ -146,7 +146,7 @@ class Changing:
     async def delete_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Preview or delete an alert receiver."""
         argv, path = ("alert", "delete"), ("alert-receivers",)
-        return await self._end(request, session, form, "Delete receiver {}", "DELETE", path, argv, "/alerts")
+        return await self._removal_dialog(request, session, form, "Delete receiver {}", "DELETE", path, argv, "/alerts")
 
     async def set_password(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog for adding or changing a user, or apply it."""
@@ -160,7 +160,9 @@ class Changing:
     async def revoke_user(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Preview or revoke a user's access."""
         path, argv = ("users", "revoke"), ("user", "revoke")
-        return await self._end(request, session, form, "Revoke the access of {}", "POST", path, argv, "/users")
+        return await self._removal_dialog(
+            request, session, form, "Revoke the access of {}", "POST", path, argv, "/users"
+        )
 
     async def set_device(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the dialog for adding or changing a fence device, or apply it."""
@@ -172,7 +174,9 @@ class Changing:
     async def delete_device(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Preview or delete a fence device."""
         argv = ("fence", "delete")
-        return await self._end(request, session, form, "Delete fence device {}", "DELETE", ("fence",), argv, "/fencing")
+        return await self._removal_dialog(
+            request, session, form, "Delete fence device {}", "DELETE", ("fence",), argv, "/fencing"
+        )
 
     async def act_on_cluster(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Preview or run an action on the whole cluster."""
@@ -181,7 +185,7 @@ class Changing:
             return self.unknown_page(request)
         return await self._dialogs.answer(session, await self._screen.summary(session), dialog, form)
 
-    async def _end(
+    async def _removal_dialog(
         self,
         request: Request,
         session: str,

@@ -33,7 +33,7 @@ HEAD_VALUES: Final = 6
 KEPT_MESSAGES: Final = 128
 """Size of the encode and decode caches. The same message is sent and received on every network."""
 
-NUMBERS_END: Final = 1 << 63
+INTEGER_BOUND: Final = 1 << 63
 """Exclusive upper bound for integers in a datagram, which keeps arithmetic safe. Real values are far smaller."""
 
 _ENCODER: Final = json.JSONEncoder(separators=(",", ":"), check_circular=False)
@@ -201,7 +201,7 @@ def _read(end: bytes) -> tuple[Message, MemberLog | None, int]:
 
 def _check_whole(*values: object) -> None:
     for value in values:
-        if type(value) is not int or not 0 <= value < NUMBERS_END:  # `True` is an int, too
+        if type(value) is not int or not 0 <= value < INTEGER_BOUND:  # `True` is an int, too
             raise TypeError("a whole number is expected")
 
 

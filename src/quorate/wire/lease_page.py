@@ -122,10 +122,10 @@ class LeaseWriter:
         self._kept = _kept_path(path)
 
     def write(
-        self, incarnation_hash: int, lease_until_s: float, *, freezing_s: float = 0.0, end_limit_s: float = 0.0
+        self, incarnation_hash: int, lease_until_s: float, *, freezing_s: float = 0.0, stop_timeout_s: float = 0.0
     ) -> None:
         """Publish the lease's expiry time. A time in the past revokes the lease immediately."""
-        self._write(Lease(incarnation_hash, lease_until_s, freezing_s, end_limit_s, self._lease.suspended_s))
+        self._write(Lease(incarnation_hash, lease_until_s, freezing_s, stop_timeout_s, self._lease.suspended_s))
 
     def note_suspension(self, frozen_s: float, kept: Iterable[str]) -> None:
         """Publish how long the resource hosts were frozen, and which resources resume. Raises OSError."""

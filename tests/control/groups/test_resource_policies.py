@@ -22,7 +22,7 @@ from quorate.control.queries.explain import explain_group_view
 from quorate.control.queries.objects import show_group, show_resource
 from quorate.control.queries.status import cluster_status
 from quorate.core.cluster_view import ClusterView
-from quorate.core.group_run import BringOnline, End, GroupRun
+from quorate.core.group_run import BringOnline, ForceOffline, GroupRun
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
@@ -104,7 +104,7 @@ class Owner:
                 paused=False,
             )
             for command in commands:
-                assert isinstance(command, BringOnline | End)
+                assert isinstance(command, BringOnline | ForceOffline)
                 starts = isinstance(command, BringOnline)
                 reported.append("online" if starts else "end")
                 resource = command.spec.id if isinstance(command, BringOnline) else command.resource

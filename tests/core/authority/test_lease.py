@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.core.authority.lease import EndAll, Lease, LeaseMoved
+from quorate.core.authority.lease import Lease, LeaseMoved, StopAll
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Order, Peer, Renewal
 from quorate.core.authority.timings import DEFAULT
 
@@ -55,10 +55,10 @@ def test_resources_end_with_the_lease_and_their_end_is_confirmed_only_when_done(
     lease = member()
     lease.acknowledged(ack(LEADER, 1.0), 1.0)
     lease.progress(1.0 + L)
-    assert lease.tick(1.0 + L) == (EndAll("1.a", "the lease expired"),)
+    assert lease.tick(1.0 + L) == (StopAll("1.a", "the lease expired"),)
     assert lease.ended == ""
     assert lease.renew(Renewal("1.a", 0, 2.3), 2.4) == ()
-    lease.all_ended("1.a", 2.5)
+    lease.confirm_stopped("1.a", 2.5)
     assert lease.ended == "1.a"
     assert lease.acknowledged(ack(LEADER, 2.4), 2.5) == ()
 
@@ -67,9 +67,9 @@ def test_new_incarnation_starts_only_when_the_previous_one_has_ended() -> None:
     lease = member()
     lease.acknowledged(ack(LEADER, 1.0), 1.0)
     effects = lease.follow(Order(serial=2, incarnation="1.b", up=True, epoch=4, coordinator=2), 1.1)
-    assert effects == (EndAll("1.a", "the daemon asks for a new incarnation"),)
+    assert effects == (StopAll("1.a", "the daemon asks for a new incarnation"),)
     assert lease.order.incarnation == "1.a"
-    lease.all_ended("1.a", 1.2)
+    lease.confirm_stopped("1.a", 1.2)
     assert lease.order.incarnation == "1.b"
     assert lease.ended == "1.a"
 

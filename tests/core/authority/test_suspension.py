@@ -8,7 +8,7 @@ import pytest
 from in_memory.small_views import Cluster
 from in_memory.task_context import REPORT
 
-from quorate.core.authority.lease import EndAll, KeepOnly, Lease, LeaseMoved, Phase, Resume, Suspend
+from quorate.core.authority.lease import KeepOnly, Lease, LeaseMoved, Phase, Resume, StopAll, Suspend
 from quorate.core.authority.messages import Heard, Order, Peer, Renewal
 from quorate.core.authority.patience import LONGEST_PAUSE_S, Patience
 from quorate.core.authority.step_context import StepContext
@@ -53,7 +53,7 @@ def test_node_freezes_the_groups_that_allow_it_and_confirms_no_end() -> None:
 def test_incarnation_ends_if_nothing_may_be_frozen_or_the_sentinel_is_late(
     limits: Limits | None, late_s: float
 ) -> None:
-    assert granted(limits).tick(END + late_s) == (EndAll("1.a", "the lease expired"),)
+    assert granted(limits).tick(END + late_s) == (StopAll("1.a", "the lease expired"),)
 
 
 def test_node_resumes_only_after_the_freeze_and_with_half_a_lease_left() -> None:
@@ -72,19 +72,19 @@ def test_each_group_is_killed_at_its_limit_and_the_incarnation_ends_with_the_las
     assert lease.tick(END + 5.0) == (KeepOnly(frozenset({"long"})),)
     assert renew(lease, END + 5.001) == (), "the killed group may still exist"
     lease.settled(frozenset({"long"}), END + 5.01)
-    assert lease.tick(END + 60.0) == (EndAll("1.a", "no group may stay suspended any longer"),)
+    assert lease.tick(END + 60.0) == (StopAll("1.a", "no group may stay suspended any longer"),)
     assert renew(lease, END + 60.1) == ()
 
 
 def test_incarnation_ends_if_the_kernel_does_not_confirm_the_freeze() -> None:
     lease = granted()
     lease.tick(END)
-    assert lease.tick(END + SETTLING_TIMEOUT_S) == (EndAll("1.a", "something was neither frozen nor killed in time"),)
+    assert lease.tick(END + SETTLING_TIMEOUT_S) == (StopAll("1.a", "something was neither frozen nor killed in time"),)
 
 
 def test_suspended_node_that_must_leave_kills_without_thawing() -> None:
     lease = suspended()
-    assert lease.follow(replace(lease.order, serial=2, end_all=True), 4.0) == (EndAll("1.a", "ordered by the daemon"),)
+    assert lease.follow(replace(lease.order, serial=2, end_all=True), 4.0) == (StopAll("1.a", "ordered by the daemon"),)
     assert (lease.settled(FROZEN, 4.1), renew(lease, 4.2)) == ((), ())
 
 
@@ -93,7 +93,7 @@ def test_node_without_groups_keeps_its_incarnation_for_a_minute() -> None:
     lease.tick(END)
     lease.settled(frozenset(), END)
     assert (lease.tick(END + IDLE_TIMEOUT_S - 1), lease.phase) == ((), Phase.SUSPENDED)
-    assert lease.tick(END + IDLE_TIMEOUT_S) == (EndAll("1.a", "no group may stay suspended any longer"),)
+    assert lease.tick(END + IDLE_TIMEOUT_S) == (StopAll("1.a", "no group may stay suspended any longer"),)
 
 
 class Observer:

@@ -6,7 +6,7 @@ import pytest
 from in_memory.small_views import Cluster
 
 from quorate.control.execution.group_state import state_of
-from quorate.core.group_run import BringOnline, Command, End, GroupRun, Respecify, TakeOffline
+from quorate.core.group_run import BringOnline, Command, ForceOffline, GroupRun, Respecify, TakeOffline
 from quorate.core.incidents.interruptions import is_out_of_service
 from quorate.model import keys
 from quorate.model.base import replace
@@ -55,7 +55,7 @@ class Host:
                         self.told.append(f"+{s.id}")
                         state = "failed" if s.id in self.failing else "online"
                         self.run.reported(s.id, state, "")  # type: ignore[arg-type]
-                    case TakeOffline(resource=r) | End(resource=r):
+                    case TakeOffline(resource=r) | ForceOffline(resource=r):
                         self.told.append(f"-{r}")
                         self.run.reported(r, "offline", "")
                     case Respecify():
@@ -78,7 +78,7 @@ def test_resource_that_does_not_stop_blocks_its_group_and_may_fence_its_node() -
     assert host.status is not None
     assert not host.status.stopped
     assert host.status.gives_up is None
-    assert host.run.end() == (End("a", host.assignment.number),)
+    assert host.run.end() == (ForceOffline("a", host.assignment.number),)
     assert host.run.resource_that_needs_fencing(host.members) == ""
     fencing = replace(host.members["b"], stop_failure_action="fence")
     assert host.run.resource_that_needs_fencing({**host.members, "b": fencing}) == "b"
@@ -367,7 +367,7 @@ def test_start_that_was_sent_to_a_lost_resource_host_is_sent_to_the_next_one() -
 def test_resources_of_a_deleted_group_are_ended_once() -> None:
     host = Host(spec("a"), spec("b"))
     host.settle()
-    assert host.run.end() == (End("a", 1), End("b", 1))
+    assert host.run.end() == (ForceOffline("a", 1), ForceOffline("b", 1))
     assert host.run.end() == ()
 
 

@@ -18,11 +18,11 @@ from quorate.core.authority.timings import DEFAULT, FAST
 from quorate.core.quorum.storage_claims import (
     ARBITRATION_TIMEOUT_S,
     ClaimStatus,
-    EndMember,
     ReadClaim,
     ReleaseControl,
     Renew,
     StartMember,
+    StopMember,
     StorageControl,
     TakeControl,
     hears_active_node,
@@ -92,7 +92,7 @@ class Node:
                 case StartMember():
                     self.writes = True
                     self.keeping.started()
-                case EndMember():
+                case StopMember():
                     self.writes = False
                     self.keeping.ended(at, after_s=100.0)
                 case ReleaseControl():
@@ -192,7 +192,7 @@ def test_quorum_member_ends_at_once_if_its_claim_is_not_renewed_within_a_lease()
     keeping.renewed(0.1)
     assert keeping.step(0.1 + FAST.lease_s - 0.001, 1e9) == Renew()
     ended = keeping.step(0.1 + FAST.lease_s, 1e9)
-    assert isinstance(ended, EndMember)
+    assert isinstance(ended, StopMember)
     assert ended.at_once
 
 
@@ -209,7 +209,7 @@ def test_storage_claim_without_a_lease_is_given_up_after_the_arbitration_time() 
     keeping.renewed(ARBITRATION_TIMEOUT_S)
     assert keeping.step(ARBITRATION_TIMEOUT_S - 0.001, 0.0) is None
     ended = keeping.step(ARBITRATION_TIMEOUT_S, 0.0)
-    assert isinstance(ended, EndMember)
+    assert isinstance(ended, StopMember)
     keeping.ended(ARBITRATION_TIMEOUT_S, after_s=20.0)
     assert isinstance(keeping.step(ARBITRATION_TIMEOUT_S, 0.0), ReleaseControl)
     keeping.control_released(ARBITRATION_TIMEOUT_S)
@@ -226,7 +226,7 @@ def test_node_keeps_the_quorum_storage_for_a_limited_time_after_its_lease_ends()
     end = 1.0 + keep_control_s(FAST)
     keeping.renewed(end - FAST.heartbeat_s)
     assert keeping.step(end - 0.001, 0.0) in {None, Renew()}
-    assert isinstance(keeping.step(end, 0.0), EndMember)
+    assert isinstance(keeping.step(end, 0.0), StopMember)
 
 
 @pytest.mark.conformance("QU-12")

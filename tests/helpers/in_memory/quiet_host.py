@@ -98,7 +98,7 @@ class QuietHost(ResourceHost):
         pass
 
     @override
-    async def end_by_force(self, resource_id: str) -> None:
+    async def force_cleanup(self, resource_id: str) -> None:
         raise AssertionError("nothing of it stays")
 
     async def until_state(self, state: ReportedState) -> None:

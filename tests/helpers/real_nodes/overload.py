@@ -10,7 +10,7 @@ from pathlib import Path
 
 from quorate.node.sentinel.freezer import FREEZES
 from quorate.node.sentinel.node_processes import HANG_LOG_PREFIX
-from quorate.node.sentinel.sentinel import ENDS_RESOURCES
+from quorate.node.sentinel.sentinel import TERMINATE_LOG_PREFIX
 
 _BUSY = "import sys, time\nend = time.monotonic() + float(sys.argv[1])\nwhile time.monotonic() < end: pass"
 
@@ -53,7 +53,9 @@ class NodeLogs:
                 file.seek(size)
                 lines = file.read().decode(errors="replace").splitlines()
             stops = [
-                line for line in lines if any(words in line for words in (ENDS_RESOURCES, FREEZES, HANG_LOG_PREFIX))
+                line
+                for line in lines
+                if any(words in line for words in (TERMINATE_LOG_PREFIX, FREEZES, HANG_LOG_PREFIX))
             ]
             found += [f"{path.parent.name}: {line}" for line in stops]
         return found

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from quorate.core.group_run import BringOnline, Command, End, Respecify, TakeOffline
+from quorate.core.group_run import BringOnline, Command, ForceOffline, Respecify, TakeOffline
 from quorate.model.resources.copies import stored_id
 from quorate.model.resources.workload import ResourceState
 from simulator.checkers import Checker
@@ -246,7 +246,7 @@ class SimHost:
             case BringOnline(spec=spec, token=token):
                 self._by_force[group, spec.id] = spec.stop_failure_action == "end"
                 self._begin((group, spec.id), token)
-            case TakeOffline(resource=resource, token=token) | End(resource=resource, token=token):
+            case TakeOffline(resource=resource, token=token) | ForceOffline(resource=resource, token=token):
                 self._stop((group, resource), token)
 
     def _begin(self, key: tuple[str, str], token: int) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator
 
-from quorate.core.authority.lease import EXPIRED, DaemonHung, EndAll, KeepOnly, LeaseMoved, Resume, Suspend
+from quorate.core.authority.lease import EXPIRED, DaemonHung, KeepOnly, LeaseMoved, Resume, StopAll, Suspend
 from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
 from quorate.core.authority.timings import FREEZING_FRACTION
 from quorate.core.network.routes import RouteChoice
@@ -236,7 +236,7 @@ class SimSentinel:
                     self._network.send(machine.number, to, network, frame)
                 case Report():
                     self._channel.report(output)
-                case EndAll(incarnation=incarnation, reason=reason):
+                case StopAll(incarnation=incarnation, reason=reason):
                     self._end_all(incarnation, reason)
                 case Suspend(groups=groups):
                     self._on_end_all(EXPIRED)
@@ -367,7 +367,7 @@ class SimSentinel:
 
         def ended() -> None:
             if loop is not None and self.loop is loop:
-                loop.all_ended(incarnation, machine.clock())
+                loop.on_all_terminated(incarnation, machine.clock())
                 self.step()
 
         machine.after(within + 0.0001, lambda: machine.when_running("sentinel", ended))

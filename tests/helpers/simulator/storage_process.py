@@ -14,11 +14,11 @@ from twins.quorum_storage_memory import MemoryControl, MemoryStorage
 
 from quorate.core.quorum.storage_claims import (
     ClaimStatus,
-    EndMember,
     ReadClaim,
     ReleaseControl,
     Renew,
     StartMember,
+    StopMember,
     StorageControl,
     TakeControl,
     hears_active_node,
@@ -128,7 +128,7 @@ class SimStorageProcess:
                 case StartMember():
                     keeping.started()
                     self._start_member(self._generation)
-                case EndMember():
+                case StopMember():
                     self._started = False
                     self._generation += 1  # the new generation cancels a start of the member that is in progress
                     keeping.ended(now, after_s=1e3)

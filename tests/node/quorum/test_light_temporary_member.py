@@ -48,5 +48,5 @@ async def test_an_error_at_the_start_does_not_count_as_a_running_member(
     assert temporary_member.replaced_node is None
     assert not temporary_member.nothing_runs, "what was made for it must be removed first"
     node.context.processes = {"service": 1}
-    await temporary_member.end()
+    await temporary_member.stop()
     assert temporary_member.nothing_runs

@@ -52,7 +52,7 @@ class Node:
         notes.update(replace(spec, properties={"at": "/changed", "stop_timeout_ms": timeout_ms}), {"stop_timeout_ms"})
 
     def has_ended(self) -> bool:
-        if (handle := self.handles.end(OtherHandle("r"))) >= 0:
+        if (handle := self.handles.terminate(OtherHandle("r"))) >= 0:
             os.close(handle)
         return handle < 0
 

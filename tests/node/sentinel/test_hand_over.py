@@ -13,8 +13,8 @@ from quorate.core.authority.timings import DEFAULT, FAST
 from quorate.core.network.sessions import Envelope
 from quorate.node.sentinel.hand_over import (
     BadHandOver,
-    EndOfNode,
     HandOver,
+    ShutdownState,
     read,
     renumbered,
     write,
@@ -75,7 +75,7 @@ def state_of(loop: SentinelLoop) -> HandOver:
         service=9,
         hosts=(10, 11),
         lock=4,
-        end=EndOfNode(),
+        end=ShutdownState(),
         routes={2: "a"},
     )
 
@@ -141,7 +141,7 @@ def test_lease_does_not_become_longer_and_is_not_handed_over_while_resources_end
     assert not following.lease.valid(100.36)
     following.tick(100.36)
     assert following.state() is None
-    following.all_ended("1.a", 100.4)
+    following.on_all_terminated("1.a", 100.4)
     ended = following.state()
     assert ended is not None
     assert ended.lease.ended == "1.a"

@@ -169,8 +169,8 @@ def test_acknowledgement_in_a_heartbeat_does_not_count_for_a_newer_incarnation()
     exchange.run(10.2)
     loop = exchange.loops[2]
     frame = [frame for _, node, frame in exchange.sent if node == 1 and frame.envelope.to_session == 2][-1]
-    loop.lease.end("test", exchange.now)
-    loop.all_ended("2.a", exchange.now)
+    loop.lease.revoke("test", exchange.now)
+    loop.on_all_terminated("2.a", exchange.now)
     loop.order(replace(loop.lease.order, serial=2, incarnation="2.b"), exchange.now)
     assert frame.acknowledges
     again = frame._replace(envelope=frame.envelope._replace(counter=10**6))

@@ -13,7 +13,7 @@ import pytest
 from real_nodes.real_processes import SLEEPS, TIMEOUT_S, forked, has_ended, wait_until
 
 from quorate.adapters.process.proc import start_time_ticks
-from quorate.node.sentinel.holdings import HandleRegistry, end_holding, in_ending_order
+from quorate.node.sentinel.holdings import HandleRegistry, in_termination_order, terminate_handle
 from quorate.wire.holdings import AddressHandle, FileSystemHandle, ProcessHandle
 
 ADDRESS = AddressHandle(3, "192.0.2.7", 24)
@@ -29,7 +29,7 @@ def wait_until_ended(handle: int) -> None:
 
 def test_programs_are_ended_before_the_file_systems_to_which_they_write() -> None:
     disk = FileSystemHandle("/dev/sdb", 2064)
-    assert in_ending_order([disk, PROCESS, ADDRESS]) == [PROCESS, ADDRESS, disk]
+    assert in_termination_order([disk, PROCESS, ADDRESS]) == [PROCESS, ADDRESS, disk]
 
 
 # ---------------------------------------------------------------- the list
@@ -97,13 +97,13 @@ def test_adding_a_holding_fails_if_the_list_cannot_be_written(tmp_path: Path) ->
 
 def test_process_of_a_holding_is_killed_and_its_end_is_reported() -> None:
     with forked(*SLEEPS) as pid:
-        wait_until_ended(end_holding(ProcessHandle(pid, start_time_ticks(pid))))
+        wait_until_ended(terminate_handle(ProcessHandle(pid, start_time_ticks(pid))))
         assert has_ended(pid)
 
 
 def test_later_process_with_the_same_pid_is_not_killed() -> None:
     with forked(*SLEEPS) as pid:
-        assert end_holding(ProcessHandle(pid, start_time_ticks(pid) - 1)) == -1
+        assert terminate_handle(ProcessHandle(pid, start_time_ticks(pid) - 1)) == -1
         os.kill(pid, 0)
         assert not has_ended(pid)
 
@@ -112,7 +112,7 @@ def test_holding_is_gone_if_its_process_has_ended() -> None:
     with forked(sys.executable, "-c", "pass") as pid:
         ticks = start_time_ticks(pid)
         os.waitpid(pid, 0)
-        assert end_holding(ProcessHandle(pid, ticks)) == -1
+        assert terminate_handle(ProcessHandle(pid, ticks)) == -1
 
 
 @pytest.mark.parametrize("name", ["a) S 1 (b", "fourteen-bytesß"])
@@ -128,7 +128,7 @@ def test_start_time_is_read_correctly_from_a_process_with_an_unusual_name(tmp_pa
 
 @pytest.mark.root
 def test_address_holding_is_gone_if_its_interface_was_removed() -> None:
-    assert end_holding(AddressHandle(999_999, "192.0.2.7", 24)) == -1
+    assert terminate_handle(AddressHandle(999_999, "192.0.2.7", 24)) == -1
 
 
 def test_process_holding_is_gone_if_its_pid_now_belongs_to_a_thread() -> None:
@@ -145,7 +145,7 @@ def test_process_holding_is_gone_if_its_pid_now_belongs_to_a_thread() -> None:
     thread.start()
     started.wait(20)
     try:
-        assert end_holding(ProcessHandle(numbers[0], 1)) == -1
+        assert terminate_handle(ProcessHandle(numbers[0], 1)) == -1
     finally:
         over.set()
         thread.join()

@@ -87,7 +87,7 @@ class ServerUnderTest:
 
     def close(self) -> None:
         for name in self.children.table:
-            self.children.end(name, signal.SIGKILL)
+            self.children.stop(name, signal.SIGKILL)
         turn_until(self.selector, lambda: not self.children.running())
         self.stack.close()
         close_sockets(self.selector)
@@ -140,9 +140,11 @@ def test_changes_that_only_a_type_can_undo_prevent_the_proof_but_no_new_resource
     server.server.host_died("shared")
     turn_until(server.selector, lambda: server.server.is_clear_of("shared"))
     assert list(server.server.handles.held) == [changes]
-    server.server.end_all("1.a", server.children)
+    server.server.terminate_all("1.a", server.children)
     with pytest.raises(LeftoversRemain, match="OtherHolding"):
-        HandlesServer(HandleRegistry(server.directory / "holdings", BOOT), server.selector, bool, print).end_leftovers()
+        HandlesServer(
+            HandleRegistry(server.directory / "holdings", BOOT), server.selector, bool, print
+        ).terminate_leftovers()
     assert server.confirmed == []
 
 
@@ -188,7 +190,7 @@ def test_end_of_all_holdings_is_confirmed_when_processes_and_hosts_are_gone(serv
     server.children.keep(f"{HOST_PREFIX}shared", SLEEPS, 0.0)
     server.children.keep("service", SLEEPS, 0.0)
     host, service = server.children.running().values()
-    server.server.end_all("1.a", server.children)
+    server.server.terminate_all("1.a", server.children)
     assert server.confirmed == []
     turn_until(server.selector, lambda: bool(server.confirmed))
     assert server.confirmed == ["1.a"]
@@ -203,15 +205,15 @@ def test_exit_status_of_a_resource_host_can_be_read_after_the_end_of_all_holding
     name = f"{HOST_PREFIX}shared"
     server.children.keep(name, SLEEPS, 0.0)
     server.selector.unregister(server.children.table[name].handle)
-    server.server.end_all("1.a", server.children)
+    server.server.terminate_all("1.a", server.children)
     turn_until(server.selector, lambda: bool(server.confirmed))
-    server.children.end(name)
+    server.children.stop(name)
     server.children.reap(name, 0.0)
     assert server.children.running() == {}
 
 
 def test_end_is_confirmed_at_once_if_there_are_no_holdings(server: ServerUnderTest) -> None:
-    server.server.end_all("1.a", server.children)
+    server.server.terminate_all("1.a", server.children)
     assert server.confirmed == ["1.a"]
 
 
@@ -219,8 +221,8 @@ def test_end_that_was_requested_twice_is_confirmed_once(server: ServerUnderTest)
     before = open_files()
     handle = server.process()
     server.server.handles.add(handle, "shared")
-    server.server.end_all("1.a", server.children)
-    server.server.end_all("1.a", server.children)
+    server.server.terminate_all("1.a", server.children)
+    server.server.terminate_all("1.a", server.children)
     turn_until(server.selector, lambda: bool(server.confirmed))
     assert has_ended(handle.pid)
     turn_until(server.selector, lambda: open_files() == before)  # both requests have learned of the end
@@ -228,11 +230,11 @@ def test_end_that_was_requested_twice_is_confirmed_once(server: ServerUnderTest)
 
 
 def test_ending_all_holdings_leaves_no_file_descriptor_open(server: ServerUnderTest) -> None:
-    server.server.end_all("1.a", server.children)
+    server.server.terminate_all("1.a", server.children)
     before = open_files()
     for number in range(5):
         server.server.handles.add(server.process(), "shared")
-        server.server.end_all(f"1.{number}", server.children)
+        server.server.terminate_all(f"1.{number}", server.children)
         turn_until(server.selector, lambda number=number: f"1.{number}" in server.confirmed)  # type: ignore[misc]
     assert open_files() == before
 
@@ -285,7 +287,7 @@ def restarted(directory: Path, boot: str = BOOT) -> HandlesServer:
 def test_holdings_of_a_previous_sentinel_are_ended_and_their_end_is_confirmed(server: ServerUnderTest) -> None:
     handle = server.process()
     server.server.handles.add(handle, "shared")
-    assert restarted(server.directory).end_leftovers() == "1.a"
+    assert restarted(server.directory).terminate_leftovers() == "1.a"
     assert has_ended(handle.pid)
     assert HandleRegistry(server.directory / "holdings", BOOT).held == {}
 
@@ -293,14 +295,14 @@ def test_holdings_of_a_previous_sentinel_are_ended_and_their_end_is_confirmed(se
 def test_after_a_reboot_no_process_is_killed_and_no_end_is_confirmed(server: ServerUnderTest) -> None:
     handle = server.process()
     server.server.handles.add(handle, "shared")
-    assert restarted(server.directory, "boot-2").end_leftovers() == ""
+    assert restarted(server.directory, "boot-2").terminate_leftovers() == ""
     assert not has_ended(handle.pid)
 
 
 def test_process_with_a_reused_pid_is_not_killed_at_the_start(server: ServerUnderTest) -> None:
     handle = server.process()
     server.server.handles.add(ProcessHandle(handle.pid, handle.start_time_ticks + 1), "shared")
-    assert restarted(server.directory).end_leftovers() == "1.a"
+    assert restarted(server.directory).terminate_leftovers() == "1.a"
     assert not has_ended(handle.pid)
 
 
@@ -308,7 +310,7 @@ def test_no_end_is_confirmed_if_the_list_of_holdings_is_truncated(server: Server
     server.server.handles.add(server.process(), "shared")
     path = server.directory / "holdings"
     path.write_bytes(path.read_bytes()[:-9])
-    assert restarted(server.directory).end_leftovers() == ""
+    assert restarted(server.directory).terminate_leftovers() == ""
 
 
 @pytest.mark.needs("pid-namespaces")
@@ -317,5 +319,5 @@ def test_start_fails_if_a_process_of_a_previous_sentinel_does_not_end(server: Se
     with hanging_process() as (pid, _):
         server.server.handles.add(ProcessHandle(pid, start_time_ticks(pid)), "shared")
         with pytest.raises(LeftoversRemain, match=str(pid)):
-            restarted(server.directory).end_leftovers()
+            restarted(server.directory).terminate_leftovers()
         assert len(HandleRegistry(server.directory / "holdings", BOOT).held) == 1

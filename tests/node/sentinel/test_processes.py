@@ -53,7 +53,7 @@ class Family:
 
     def close(self) -> None:
         for name in self.children.table:
-            self.children.end(name, signal.SIGKILL)
+            self.children.stop(name, signal.SIGKILL)
         turn_until(self.selector, lambda: not self.children.running())
         self.selector.close()
 
@@ -138,7 +138,7 @@ def test_killed_child_process_is_restarted_with_a_new_pid(family: Family) -> Non
 
 def test_child_process_that_was_told_to_end_restarts_only_on_request(family: Family) -> None:
     family.keep("one", SLEEPS)
-    family.children.end("one")
+    family.children.stop("one")
     family.wait_ended(1)
     assert family.children.deadline() is None
     family.children.start_due(family.now + 1000)
@@ -153,7 +153,7 @@ def test_child_process_ends_if_it_is_told_to_end_while_it_starts(family: Family)
     try:
         for times in range(1, 21):
             family.keep("one", SLEEPS)
-            family.children.end("one")
+            family.children.stop("one")
             family.wait_ended(times)
     finally:
         signal.signal(signal.SIGTERM, previous)
@@ -162,13 +162,13 @@ def test_child_process_ends_if_it_is_told_to_end_while_it_starts(family: Family)
 def test_pending_restart_is_cancelled_if_the_child_process_is_told_to_end(family: Family) -> None:
     family.keep("weak", ENDS)
     family.wait_ended(1)
-    family.children.end("weak")
+    family.children.stop("weak")
     assert family.children.deadline() is None
 
 
 def test_child_process_restarts_if_it_is_requested_again_while_it_ends(family: Family) -> None:
     family.keep("one", SLEEPS)
-    family.children.end("one")
+    family.children.stop("one")
     family.keep("one", SLEEPS)
     family.wait_ended(1)
     family.children.start_due(family.now)
@@ -268,6 +268,6 @@ def test_child_process_that_does_not_end_on_request_is_reported(family: Family, 
     log = tmp_path / "log/host-own-1.log"
     wait_until(lambda: log.exists() and bool(log.read_text()))
     assert family.children.hanging(100.0) == []
-    family.children.end("host-own-1")
+    family.children.stop("host-own-1")
     assert family.children.hanging(101.0) == []
     assert family.children.hanging(101.0 + HANG_LIMIT_S) == ["host-own-1"]

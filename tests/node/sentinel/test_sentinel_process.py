@@ -20,7 +20,7 @@ from real_nodes.one_node import Node
 from real_nodes.real_processes import has_ended
 
 from quorate.adapters.etcd.program import EtcdMissing, find_binary
-from quorate.node.sentinel.sentinel import ENDS_RESOURCES
+from quorate.node.sentinel.sentinel import TERMINATE_LOG_PREFIX
 
 pytestmark = pytest.mark.etcd
 
@@ -155,7 +155,7 @@ def test_node_continues_with_the_installed_release_and_keeps_its_lease(running: 
     assert running.process("etcd") == previous["etcd"]
     running.until(running.leads)
     assert priorities_of(running) == priorities
-    assert ENDS_RESOURCES not in running.sentinel_log.read_text()[logged:]
+    assert TERMINATE_LOG_PREFIX not in running.sentinel_log.read_text()[logged:]
     running.sentinel.terminate()
     assert running.wait_ended() == 0
     running.until(lambda: running.processes() == {})

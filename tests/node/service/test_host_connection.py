@@ -10,7 +10,7 @@ from typing import TypeVar
 
 import pytest
 
-from quorate.core.group_run import BringOnline, End, Respecify, TakeOffline
+from quorate.core.group_run import BringOnline, ForceOffline, Respecify, TakeOffline
 from quorate.model.base import replace
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.decisions.outputs import SHARED, host_of
@@ -225,7 +225,7 @@ async def test_host_learns_why_a_resource_goes_offline_and_where_its_group_moves
 ) -> None:
     async with connected(tmp_path) as host:
         host.connection.send(TakeOffline("r", 5, cause, to=2))
-        host.connection.send(End("r", 6))
+        host.connection.send(ForceOffline("r", 6))
         await host.until(lambda: len(host.heard) == 2)
         assert host.heard == [channel.Offline("r", 5, reason, moves_to="2"), channel.Terminate("r", 6)]
 

@@ -18,7 +18,7 @@ from quorate.core.authority.membership import HOST_WAIT_S, Membership
 from quorate.core.authority.messages import Order
 from quorate.core.authority.step_context import CommitRequest
 from quorate.core.authority.timings import FAST
-from quorate.core.group_run import BringOnline, Command, End, TakeOffline
+from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffline
 from quorate.core.replication.replica import Open, ReplicaState, Seal
 from quorate.model import keys
 from quorate.model.backup.checkpoint import Checkpoint
@@ -253,7 +253,7 @@ async def test_restarts_of_a_resource_still_count_after_a_restart_of_the_service
 async def test_resources_that_run_here_are_ended_if_another_node_owns_their_group(tmp_path: Path) -> None:
     async with restarted(tmp_path, BOTH, ELSEWHERE) as node:
         await node.adopt()
-        assert {c.resource for c in node.commands if isinstance(c, End)} == {"server", "address"}
+        assert {c.resource for c in node.commands if isinstance(c, ForceOffline)} == {"server", "address"}
 
 
 async def test_resource_that_was_deleted_while_no_service_ran_is_closed(tmp_path: Path) -> None:

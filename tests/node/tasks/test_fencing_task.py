@@ -26,7 +26,7 @@ from quorate.model.membership import CoordinatorRecord, JoinRequest, MemberRecor
 from quorate.model.nodes import NodeSpec
 from quorate.model.records import Change, Put
 from quorate.model.secret import fence_binding
-from quorate.node.tasks.fencing import ENDING_GRACE_S, FencingTask
+from quorate.node.tasks.fencing import SELF_FENCE_GRACE_S, FencingTask
 from quorate.ports.fencing import AgentResult
 
 KEYS = new_key()
@@ -245,5 +245,5 @@ async def test_a_machine_that_has_just_booted_is_not_switched_off(sign: str) -> 
 async def test_node_that_is_stopping_its_agents_is_fenced_only_later(part_of_grace: float, *, is_on: bool) -> None:
     world = World((device("pdu"),), heard=(Heard(Peer(3, "3.a"), 1, up=False, acting=False, silent=False),))
     await world.begin()
-    await world.run(round(part_of_grace * ENDING_GRACE_S / TICK_S))
+    await world.run(round(part_of_grace * SELF_FENCE_GRACE_S / TICK_S))
     assert world.agents.plugs["7"] is is_on

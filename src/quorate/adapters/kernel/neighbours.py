@@ -63,10 +63,10 @@ class Neighbours:
         loop = asyncio.get_running_loop()
         with self._socket(interface_name, address) as packets, packets.claim_of(address, ignored) as claim:
             packet = packets.protocol.probe(packets.hardware, address)
-            end_s = loop.time() + timeout_ms / 1000
+            deadline_s = loop.time() + timeout_ms / 1000
             for number in range(1, PROBE_COUNT + 1) if packets.has_neighbours else ():
                 packets.send(packet)
-                wait_s = end_s - loop.time() - (PROBE_COUNT - number) * timeout_ms / 1000 / PROBE_COUNT
+                wait_s = deadline_s - loop.time() - (PROBE_COUNT - number) * timeout_ms / 1000 / PROBE_COUNT
                 await asyncio.wait({claim}, timeout=max(wait_s, 0))
                 if claim.done():
                     return claim.result().hex(":")

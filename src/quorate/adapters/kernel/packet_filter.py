@@ -130,7 +130,9 @@ class AddressGuard(_FilterTable):
 
     def revoke(self) -> None:
         """Block all guarded addresses immediately. Raises GuardMissing if there is no guard, GuardRefused."""
-        missing = [family for family in self._families if not self._try_commit([rules.lease_end(self._table, family)])]
+        missing = [
+            family for family in self._families if not self._try_commit([rules.revoke_message(self._table, family)])
+        ]
         if missing:
             self.protected()  # raises GuardMissing if the guard is missing, and not only its lease
 

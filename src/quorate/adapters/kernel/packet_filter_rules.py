@@ -143,7 +143,7 @@ def lease_start(table: str, family: int, timeout_ms: int) -> Entry:
 
 
 @functools.cache  # the message is part of every renewal
-def lease_end(table: str, family: int) -> Entry:
+def revoke_message(table: str, family: int) -> Entry:
     """Return the message that immediately blocks all guarded addresses of a family."""
     return Entry(family, _DELETE_ELEMENT, 0, _elements(table, LEASE, [_PROTOCOL[family]]))
 
@@ -154,7 +154,9 @@ def renewal(table: str, families: Iterable[int], timeout_ms: int) -> list[Entry]
     Send them in one batch, so that every packet sees either the old element or the new one.
     """
     return [
-        entry for family in families for entry in (lease_end(table, family), lease_start(table, family, timeout_ms))
+        entry
+        for family in families
+        for entry in (revoke_message(table, family), lease_start(table, family, timeout_ms))
     ]
 
 

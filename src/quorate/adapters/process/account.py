@@ -42,7 +42,7 @@ class Account:
     def impersonate(self) -> Iterator[None]:
         """Switch this root process's effective user and groups to this account for the `with` block."""
         user, group, groups = os.geteuid(), os.getegid(), os.getgroups()
-        at_parents_end = kernel.signal_of_parents_end()  # changing the UID clears the parent-death signal
+        death_signal = kernel.get_parent_death_signal()  # changing the UID clears the parent-death signal
         os.initgroups(self.name, self.group)
         os.setegid(self.group)
         os.seteuid(self.user)
@@ -52,5 +52,5 @@ class Account:
             os.seteuid(user)
             os.setegid(group)
             os.setgroups(groups)
-            if at_parents_end:
-                kernel.die_with_parent(at_parents_end)
+            if death_signal:
+                kernel.die_with_parent(death_signal)

@@ -55,7 +55,7 @@ def die_with_parent(signal_number: int) -> None:
     _raise_on_error(_LIBRARY.prctl(_PR_SET_PDEATHSIG, signal_number, 0, 0, 0), "prctl")
 
 
-def signal_of_parents_end() -> int:
+def get_parent_death_signal() -> int:
     """Return the parent-death signal, or 0 if none is set."""
     number = ctypes.c_int()
     _raise_on_error(_LIBRARY.prctl(_PR_GET_PDEATHSIG, ctypes.byref(number), 0, 0, 0), "prctl")

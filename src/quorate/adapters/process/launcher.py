@@ -120,7 +120,7 @@ class ContainedProcess:
         """Wait until all processes of the program have exited."""
         return await asyncio.shield(self._finishing)
 
-    def on_end(self, call: Callable[[Exit], None]) -> None:
+    def on_exit(self, call: Callable[[Exit], None]) -> None:
         """Register a callback for when all processes of the program have exited."""
         self._finishing.add_done_callback(lambda ended: call(ended.result()))
 
@@ -202,12 +202,12 @@ class Launcher:
             return
         spare = self._spares[resource] = start_task(self._open(), f"spare sandbox for {resource}", raises=Exception)
 
-        def end_unused() -> None:
+        def discard_unused() -> None:
             if self._spares.get(resource) is spare:
                 del self._spares[resource]
                 spare.add_done_callback(_kill_spare)
 
-        asyncio.get_running_loop().call_later(self._spare_kept_s, end_unused)
+        asyncio.get_running_loop().call_later(self._spare_kept_s, discard_unused)
 
     async def _open(self) -> Sandbox:
         async with self._opening:

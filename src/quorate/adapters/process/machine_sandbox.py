@@ -24,13 +24,13 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.process.process_helper import END_LIMIT_S, Helper
+from quorate.adapters.process.process_helper import EXIT_TIMEOUT_S, Helper
 from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, StartProgram
 from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox
 from quorate.files.control_groups import (
     SANDBOX_PREFIX,
     cgroup_directory_of,
-    end_control_group,
+    destroy_cgroup,
     kill_processes_in,
     processes_in,
 )
@@ -112,7 +112,7 @@ class MachineSandbox(Sandbox):
         if not self.running:
             return
         loop.remove_reader(self._handle)
-        if not end_control_group(self.directory):
+        if not destroy_cgroup(self.directory):
             loop.call_later(self._pause_s, self._end)
             self._pause_s = min(2 * self._pause_s, LAST_CHECK_S)
             return
@@ -123,8 +123,8 @@ class MachineSandbox(Sandbox):
         super()._end()
 
     def close(self) -> None:
-        deadline_s = time.monotonic() + END_LIMIT_S
-        while self.running and not end_control_group(self.directory) and time.monotonic() < deadline_s:
+        deadline_s = time.monotonic() + EXIT_TIMEOUT_S
+        while self.running and not destroy_cgroup(self.directory) and time.monotonic() < deadline_s:
             time.sleep(FIRST_CHECK_S)
         super().close()
 

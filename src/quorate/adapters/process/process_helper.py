@@ -19,7 +19,7 @@ from quorate.runtime.process_setup import quorate_environment
 
 RESTART_PAUSE_S: Final = 1.0
 """Restart delay in seconds for a helper that exits within this time after its start."""
-END_LIMIT_S: Final = 0.5
+EXIT_TIMEOUT_S: Final = 0.5
 """Seconds to wait for a killed process to exit."""
 _SOURCE_ROOT: Final = str(Path(__file__).resolve().parents[3])
 _HELPER_CODE: Final = (
@@ -27,14 +27,14 @@ _HELPER_CODE: Final = (
 )
 
 
-def ends_soon(handle: int) -> bool:
+def wait_for_exit(handle: int) -> bool:
     """Block briefly until a killed process has exited. Return False on timeout.
 
     A process in uninterruptible disk sleep must not stall the resource host.
     """
     poll = select.poll()  # `select` would refuse descriptors above 1023
     poll.register(handle, select.POLLIN)
-    return bool(poll.poll(END_LIMIT_S * 1000))
+    return bool(poll.poll(EXIT_TIMEOUT_S * 1000))
 
 
 class Helper:
@@ -62,7 +62,7 @@ class Helper:
             self.pid = os.posix_spawn(sys.executable, argv, quorate_environment(), setsigmask=())  # noqa: TID251 - the sandbox helper
         self._handle = os.pidfd_open(self.pid)
         self._started_s = self._loop.time()
-        self._loop.add_reader(self._handle, self._ended)
+        self._loop.add_reader(self._handle, self._on_exit)
 
     def send(self, request: Request, files: tuple[int, ...]) -> None:
         """Send a request with file descriptors, which are closed in this process once they are sent."""
@@ -85,7 +85,7 @@ class Helper:
                 os.close(descriptor)
         self._loop.remove_writer(self._control.fileno())
 
-    def _ended(self) -> None:
+    def _on_exit(self) -> None:
         self._release()
         young = self._loop.time() - self._started_s < RESTART_PAUSE_S
         self._restart_timer = self._loop.call_later(RESTART_PAUSE_S if young else 0, self._restart)
@@ -109,7 +109,7 @@ class Helper:
         with contextlib.suppress(ProcessLookupError, ChildProcessError):
             signal.pidfd_send_signal(self._handle, signal.SIGKILL)  # noqa: TID251 - its own child
         with contextlib.suppress(ChildProcessError):
-            if ends_soon(self._handle):
+            if wait_for_exit(self._handle):
                 os.waitpid(self.pid, 0)
         os.close(self._handle)
 

@@ -137,7 +137,7 @@ def start_program_below_subreaper(
         os.dup2(status, 1)
         own = os.getpid()
         os.write(status, f"{subreaper.STARTED} {own} {start_time_ticks(own)}\n".encode())
-        if subreaper.has_sandbox_ended():
+        if subreaper.has_sandbox_exited():
             raise OSError("it has ended")
         if os.fork() == 0:
             _become(request, None, report, output, dies_with=own)

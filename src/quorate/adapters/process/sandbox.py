@@ -17,7 +17,7 @@ from typing import Final, TypeVar
 from quorate.adapters.process.first_process import EMPTY, READY
 from quorate.adapters.process.pipes import Lines, PipeReader, read_until
 from quorate.adapters.process.proc import start_time_ticks
-from quorate.adapters.process.process_helper import Helper, ends_soon
+from quorate.adapters.process.process_helper import Helper, wait_for_exit
 from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, SendSignals, StartProgram
 from quorate.runtime.tasks import start_task
 
@@ -184,7 +184,7 @@ class Sandbox:
         """Kill all processes of the sandbox, and block briefly until they have exited."""
         if self.running:
             self.kill()
-            ends_soon(self._handle)
+            wait_for_exit(self._handle)
             self._end()
 
 

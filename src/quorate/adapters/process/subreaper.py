@@ -24,7 +24,7 @@ _KILL_AGAIN_S: Final = 0.1
 _CODE: Final = f"import sys; sys.path.insert(0, sys.argv[1]); from {__name__} import main; main()"
 
 
-def has_sandbox_ended() -> bool:
+def has_sandbox_exited() -> bool:
     """Return True if the sandbox's init process has exited."""
     return bool(select.select([0], [], [], 0)[0])
 
@@ -46,7 +46,7 @@ def main() -> None:
             pid, status = os.waitpid(-1, os.WNOHANG)
             if not pid:
                 _wait_or_kill(woken)
-            elif not has_sandbox_ended():
+            elif not has_sandbox_exited():
                 with contextlib.suppress(BrokenPipeError):  # the resource host has died
                     os.write(1, f"{pid} {status}\n".encode())
 

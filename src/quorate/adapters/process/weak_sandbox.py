@@ -13,7 +13,7 @@ import os
 import signal
 
 from quorate.adapters.process.proc import children_of, start_time_ticks
-from quorate.adapters.process.process_helper import Helper, ends_soon
+from quorate.adapters.process.process_helper import Helper, wait_for_exit
 from quorate.adapters.process.sandbox import ALL_PROCESSES, Sandbox
 from quorate.adapters.process.subreaper import STARTED
 from quorate.runtime.overriding import override
@@ -99,5 +99,5 @@ class WeakSandbox(Sandbox):
         super().close()
         while self._subreapers:
             pid, handle = next(iter(self._subreapers.items()))
-            ends_soon(handle)
+            wait_for_exit(handle)
             self._subreaper_exited(pid)

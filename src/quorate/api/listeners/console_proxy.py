@@ -86,7 +86,7 @@ class ConsoleProxy:
             task.cancel()
         if self._connections:
             await asyncio.wait(self._connections)
-        await self._unidentified.end_all()
+        await self._unidentified.close_all()
 
     async def _pass_on(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         task = asyncio.current_task()

@@ -271,7 +271,7 @@ class ApiServer:
             if transport is not None:
                 transport.abort()
         if self._unidentified is not None:
-            await self._unidentified.end_all()
+            await self._unidentified.close_all()
         if self._unix_path is not None:
             self._unix_path.unlink(missing_ok=True)
         self._servers.clear()

@@ -66,7 +66,7 @@ class UnidentifiedConnections:
         """Stop tracking a connection whose caller has presented a certificate."""
         self._open = [known for known in self._open if known[0].fileno() != descriptor]
 
-    async def end_all(self) -> None:
+    async def close_all(self) -> None:
         """Close all tracked connections at shutdown. asyncio loses track of them during the handshake."""
         for known in list(self._open):
             self._disconnect(known)

@@ -69,7 +69,7 @@ def set_password(
     record = Password(name=name, role=chosen, hash=hashed, set_at=change_context.at, author=change_context.author)
     change = Change(
         (guard(key, current),),
-        (put(key, record), *end_access(view, name)),
+        (put(key, record), *session_deletions(view, name)),
         ChangeResult(id=name.casefold(), name=name, warnings=_higher_role_warnings(view, record, change_context.at_s)),
     )
     return audited(change, change_context, "set password", "user", role)
@@ -207,7 +207,7 @@ def list_sessions(context: ReadContext) -> SessionList:
     )
 
 
-def end_access(view: ClusterView, name: str) -> list[Write]:
+def session_deletions(view: ClusterView, name: str) -> list[Write]:
     """Return the writes that delete a user's sessions and links, at most `MAX_DELETIONS` of each."""
     sessions = (keys.SESSION + own for own, known in view.sessions.items() if _is_of(known.record, name))
     links = (keys.SIGN_IN_LINK + own for own, known in view.sign_in_links.items() if _is_of(known.record, name))

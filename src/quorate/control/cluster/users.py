@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final, get_args
 
-from quorate.control.cluster.sessions import end_access
+from quorate.control.cluster.sessions import session_deletions
 from quorate.control.execution.access import Caller
 from quorate.control.execution.change import (
     Change,
@@ -133,7 +133,7 @@ def revoke_user(view: ClusterView, name: str, change_context: ChangeContext) -> 
     warnings = (warning("given_access_remains", where=f"user.{shown}", user=shown),) if could_give else ()
     change = Change(
         (),
-        (*map(delete, sorted({*found, keys.PASSWORD + name.casefold()})), *end_access(view, name)),
+        (*map(delete, sorted({*found, keys.PASSWORD + name.casefold()})), *session_deletions(view, name)),
         ChangeResult(id=next(iter(found)).partition("/")[2], name=shown, warnings=warnings),
     )
     certificates = sum(key.startswith(keys.USER) for key in found)

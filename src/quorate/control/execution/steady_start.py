@@ -98,12 +98,12 @@ def _recent_starts(context: Context, view: ClusterView, started: str) -> Starts:
     for spec in _members(view, started):
         status, assignment = resource_status(view, spec), assignment_of(view, spec.group)
         recent = status.state == "online" and context.wall_time_s() - status.changed_at_s < RECENT_START_S
-        if recent and assignment is not None and _may_end(context, spec):
+        if recent and assignment is not None and _may_exit(context, spec):
             found[spec.id] = assignment.number, status.changed_at_s
     return found
 
 
-def _may_end(context: Context, spec: ResourceSpec) -> bool:
+def _may_exit(context: Context, spec: ResourceSpec) -> bool:
     """Return True if the resource runs a program, which can exit by itself, unlike an address."""
     try:
         manifest = context.types.find(spec.type)

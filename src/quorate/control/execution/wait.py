@@ -22,7 +22,7 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import groups_that_need, health_of, is_clone_instance, working_nodes
 from quorate.core.decision_time import DecisionTime
-from quorate.core.failover.copies import obstacle_to_end
+from quorate.core.failover.copies import obstacle_to_stop
 from quorate.core.failover.decide import decide
 from quorate.core.failover.first_data import first_data_fail, waits_for_first_data
 from quorate.core.failover.limit import counted_failovers, failover_limit
@@ -287,7 +287,7 @@ def _cannot_leave(view: ClusterView, group: str) -> bool:
     """Return True if no other node can take the group, or if it is a clone instance that must keep running."""
     now = view.assignments[group].record
     if is_clone_instance(group):
-        return now.phase == "run" and obstacle_to_end(view, now, Reason(code="node_draining")) is not None
+        return now.phase == "run" and obstacle_to_stop(view, now, Reason(code="node_draining")) is not None
     return (
         not now.is_moving
         and place(view, view.groups[group].record, "move", without=frozenset({now.owner})).best is None

@@ -107,7 +107,7 @@ def fence_problems(view: ClusterView) -> list[Problem]:
     ]
 
 
-def ending_problems(view: ClusterView) -> list[Problem]:
+def stuck_node_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for each node that cannot rejoin, because some of its resources do not stop."""
     names = (node_name(view, node) for node in sorted(view.ending_nodes))
     return [error("node_cannot_stop_resources", where=f"node.{name}", node=name) for name in names]

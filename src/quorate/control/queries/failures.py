@@ -16,7 +16,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.copies import describe_instances
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.health_check import check_state_text, check_warnings
-from quorate.core.explain.person_needed import steps_to_end_wait
+from quorate.core.explain.person_needed import manual_recovery_steps
 from quorate.core.failover.first_data import CREATING
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.group_run.probation import on_probation
@@ -167,7 +167,7 @@ def outage_problems(view: ClusterView, groups: Iterable[GroupView], wall_s: floa
     for group in groups:
         for problem in _outage(view, group, wall_s, explains=len(found) < MAX_EXPLAINED_GROUPS):
             is_down = problem.code in {"group_failed", "group_not_online"}
-            steps = steps_to_end_wait(view, view.groups[group.id].record, wall_s) if is_down else []
+            steps = manual_recovery_steps(view, view.groups[group.id].record, wall_s) if is_down else []
             found.append(replace(problem, remedy="; ".join([*steps, problem.remedy])))
     return found
 

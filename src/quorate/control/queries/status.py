@@ -17,13 +17,13 @@ from quorate.control.local_time import decision_time_at, format_at_time, format_
 from quorate.control.nodes.rebuild_member import member_problems
 from quorate.control.nodes.upgrade_node import upgrade_problems
 from quorate.control.queries.blocked import (
-    ending_problems,
     expulsion_limit_problems,
     fence_problems,
     leftover_problems,
     proof_problems,
     stalled_problems,
     stop_problems,
+    stuck_node_problems,
     unmanaged_problems,
 )
 from quorate.control.queries.failures import failure_problems, outage_problems
@@ -156,7 +156,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
         found.append(error("store_without_majority", where="store", up=up, voters=voters, needed=needed, steps=steps))
     found += _quorum_problems(context)
     found += expulsion_limit_problems(context)
-    found += ending_problems(view) + stalled_problems(view)
+    found += stuck_node_problems(view) + stalled_problems(view)
     found += leftover_problems(view) + unmanaged_problems(view)
     for node in sorted(view.authority.joins.keys() & view.nodes.keys()):
         why = incompatibility(view, node, view.authority.joins[node].record.software)

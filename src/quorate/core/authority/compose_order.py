@@ -70,7 +70,7 @@ def compose(context: StepContext, duties: Duties, *, serial: int, up: bool, lead
         members=others,
         unsettled=unsettled,
         release_role=coordinator == context.node and (leaving or duties.handover.resigned_epoch == epoch),
-        end_all=leaving or _must_end(context),
+        end_all=leaving or _must_stop_all(context),
         lease_times=context.timings.lease_times,
         may_rest=_may_rest(context, others) if up else (),
     )
@@ -84,7 +84,7 @@ def _may_rest(context: StepContext, others: tuple[Peer, ...]) -> tuple[Peer, ...
     return tuple(peer for peer in others if not (context.node in voters and peer.node in voters))
 
 
-def _must_end(context: StepContext) -> bool:
+def _must_stop_all(context: StepContext) -> bool:
     """Return True if all resources on this node must stop, because its groups may start elsewhere (rule 3).
 
     That is so if this node was ordered to leave, declared down, replaced by another incarnation, or evicted.

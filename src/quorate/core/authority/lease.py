@@ -26,8 +26,8 @@ EXPIRED: Final = "the lease expired"
 
 
 @dataclass(frozen=True, slots=True)
-class EndAll:
-    """Effect: stop every resource of the incarnation now, then call `all_ended`."""
+class StopAll:
+    """Effect: stop every resource of the incarnation now, then call `confirm_stopped`."""
 
     incarnation: str
     reason: str
@@ -81,7 +81,7 @@ class DaemonHung:
     age_s: float
 
 
-Effect = EndAll | LeaseMoved | Suspend | KeepOnly | Resume | DaemonHung
+Effect = StopAll | LeaseMoved | Suspend | KeepOnly | Resume | DaemonHung
 
 
 class Phase(Enum):
@@ -301,7 +301,7 @@ class Lease:
             return ()  # a daemon that does not know this node's incarnation yet cannot give orders about it
         if order.incarnation != previous and self.phase in MAY_RUN:
             self._next_order = order
-            return self._end("the daemon asks for a new incarnation", now)
+            return self._revoke("the daemon asks for a new incarnation", now)
         # The sentinel learned a newer epoch from a coordinator's heartbeat, and the daemon does not know it yet.
         if order.epoch < self.order.epoch:
             order = self._as_of_epoch(order, self.order.epoch, self.order.coordinator, self.order.acknowledge)
@@ -317,7 +317,7 @@ class Lease:
         if order.release_role:
             self.released_epoch = max(self.released_epoch, order.epoch)
         if order.end_all and not self.revoked:
-            return self._end("ordered by the daemon", now)
+            return self._revoke("ordered by the daemon", now)
         return self._renew_as_coordinator(now)
 
     def renew(self, renewal: Renewal, now: float) -> tuple[Effect, ...]:
@@ -416,7 +416,7 @@ class Lease:
             return self._extend(ack.sent_at + self.times.lease_s, now)
         return ()
 
-    def all_ended(self, incarnation: str, now: float) -> tuple[Effect, ...]:
+    def confirm_stopped(self, incarnation: str, now: float) -> tuple[Effect, ...]:
         """Record that all resources of `incarnation` are confirmed stopped.
 
         From now on, the sentinel tells the other nodes that this incarnation has ended.
@@ -458,9 +458,9 @@ class Lease:
         if self.order.coordinator == self.node:
             self.released_epoch = max(self.released_epoch, self.order.epoch)
 
-    def end(self, reason: str, now: float) -> tuple[Effect, ...]:
+    def revoke(self, reason: str, now: float) -> tuple[Effect, ...]:
         """Revoke the lease of the current incarnation permanently, and stop all its resources."""
-        return () if self.revoked else self._end(reason, now)
+        return () if self.revoked else self._revoke(reason, now)
 
     # ---------------------------------------------------------------- internals
 
@@ -491,23 +491,23 @@ class Lease:
         if self.limits is not None and now < self._freeze_by:
             self.suspension = Suspension.begin(self.limits, self.lease_until, now)
         if self.suspension is None:
-            return self._end(EXPIRED, now)
+            return self._revoke(EXPIRED, now)
         return (Suspend(self.suspension.groups, self._freeze_by, self.lease_until + ENDING_FRACTION * self.ending_s),)
 
     def _check_suspension(self, suspension: Suspension, now: float) -> tuple[Effect, ...]:
         """Kill the groups that have reached their suspend limit, and end the incarnation if none is left."""
         if suspension.settle_by is not None and now >= suspension.settle_by:
-            return self._end("something was neither frozen nor killed in time", now)
+            return self._revoke("something was neither frozen nor killed in time", now)
         kept = suspension.keeping(self.limits or {}, now)
         reduced = suspension.reduced_to(kept, now)
         if reduced.is_over(now):
-            return self._end("no group may stay suspended any longer", now)
+            return self._revoke("no group may stay suspended any longer", now)
         if kept == suspension.groups:
             return ()
         self.suspension = reduced
         return (KeepOnly(kept),)
 
-    def _end(self, reason: str, now: float) -> tuple[Effect, ...]:
+    def _revoke(self, reason: str, now: float) -> tuple[Effect, ...]:
         self._ending, self.suspension = self.order.incarnation, None
         self.lease_until = min(self.lease_until, now) if self.lease_until > 0.0 else now
-        return (EndAll(self.order.incarnation, reason),)
+        return (StopAll(self.order.incarnation, reason),)

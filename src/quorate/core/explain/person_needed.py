@@ -26,7 +26,7 @@ NO_REPORT_S: Final = 20.0
 CLOSED_BY_ADMINISTRATOR: Final = frozenset({"node_paused", "node_draining", "node_in_maintenance"})
 
 
-def steps_to_end_wait(view: ClusterView, group: GroupSpec, wall_s: float) -> list[str]:
+def manual_recovery_steps(view: ClusterView, group: GroupSpec, wall_s: float) -> list[str]:
     """Return what an operator must do to bring a group back; empty if the cluster keeps retrying."""
     if (known := view.assignments.get(group.id)) is None:
         return []

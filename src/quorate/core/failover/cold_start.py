@@ -12,7 +12,7 @@ from __future__ import annotations
 from quorate.core.cluster_view import ClusterView
 from quorate.model.membership import FormingRecord
 
-CLEAN_ENDS = frozenset({"released", "ended"})
+CLEAN_STOP_PROOFS = frozenset({"released", "ended"})
 
 
 def forming_record(view: ClusterView, node: int, wall_s: float) -> FormingRecord | None:
@@ -33,7 +33,7 @@ def forming_record(view: ClusterView, node: int, wall_s: float) -> FormingRecord
         or known.revision == coordinator.revision  # the previous coordinator was up until the cluster was formed
     }
     # A node that left while others stayed was stopped on purpose before the power failed, and may return much later.
-    clean = {"ended"} if was_up else CLEAN_ENDS
+    clean = {"ended"} if was_up else CLEAN_STOP_PROOFS
     expected_nodes = tuple(other for other, known in others.items() if other in was_up or known.record.proof in clean)
     record = coordinator.record
     return FormingRecord(

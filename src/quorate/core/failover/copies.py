@@ -43,7 +43,7 @@ def decide_instances(placement_state: PlacementState, group: GroupSpec, time: De
     assignments = [view.assignments[own].record for own in view.running_as(group.id)]
     if not group.is_cloned or group.id in view.assignments:
         why = Reason(code="copies_changed")
-        return DecisionResult(tuple(filter(None, (_end(view, now, why, time) for now in assignments))), (why,))
+        return DecisionResult(tuple(filter(None, (_stop(view, now, why, time) for now in assignments))), (why,))
     return _ClonePlanner(placement_state, group, assignments, time).result()
 
 
@@ -55,7 +55,7 @@ def may_be_active(view: ClusterView, now: Assignment) -> bool:
     return now.phase != "hold" or status is None or not status.stopped
 
 
-def _end(
+def _stop(
     view: ClusterView, now: Assignment, why: Reason, time: DecisionTime, *, failed: bool = False
 ) -> Decision | None:
     """Return the next step in removing an instance; None while waiting for its stop, or for proof about its node."""
@@ -114,7 +114,7 @@ class _ClonePlanner:
         return DecisionResult(tuple(self._made.values()), waits, min(self._checks_s, default=None))
 
     def _end(self, now: Assignment, why: Reason, *, failed: bool = False) -> None:
-        if (decision := _end(self._view, now, why, self._time, failed=failed)) is not None:
+        if (decision := _stop(self._view, now, why, self._time, failed=failed)) is not None:
             self._made[now.owner] = decision
 
     def _cold_start(self) -> Reason | None:
@@ -167,16 +167,16 @@ class _ClonePlanner:
 
     def _leaves(self, now: Assignment) -> bool:
         """Stop an instance that should not run on its node, unless it is needed. Return True if it should not run."""
-        why = self._reason_to_end(now)
+        why = self._reason_to_stop(now)
         if why is None:
             return False
-        if (obstacle := obstacle_to_end(self._view, now, why)) is None:
+        if (obstacle := obstacle_to_stop(self._view, now, why)) is None:
             self._end(now, why)
         else:
             self._waits += (why, obstacle)
         return True
 
-    def _reason_to_end(self, now: Assignment) -> Reason | None:
+    def _reason_to_stop(self, now: Assignment) -> Reason | None:
         view, group, node = self._view, self._group, now.owner
         if node in self._intent.stopped_on:
             return Reason(code="copy_stopped", node=node, subject=group.name)
@@ -229,13 +229,13 @@ class _ClonePlanner:
         if not found or group.locked_from_moving or not all(is_confirmed(view, gain, other) for gain in found):
             return None
         why = found[0]
-        if (obstacle := obstacle_to_end(view, now, why)) is not None:
+        if (obstacle := obstacle_to_stop(view, now, why)) is not None:
             self._waits += (why, obstacle)
             return None
         return why
 
 
-def obstacle_to_end(view: ClusterView, now: Assignment, why: Reason) -> Reason | None:
+def obstacle_to_stop(view: ClusterView, now: Assignment, why: Reason) -> Reason | None:
     """Return why an instance keeps running although it should stop for the reason `why`; None if it can stop."""
     if health_of(view, now.group) in {"failed", "absent"}:
         return None

@@ -65,7 +65,7 @@ def loss_of(
         view.authority.up().keys().isdisjoint(lost_voters) and renews_without_store(view, view.authority.up())
     )
     commits_wait = groups_losing_required_replicas(view, changed_copy)
-    found = predict(view, changed_copy, decision_time, leads=leads, leases_end=leases_end, usual=usual)
+    found = predict(view, changed_copy, decision_time, leads=leads, leases_expire=leases_end, usual=usual)
     return Loss(
         lost_voters,
         keeps,

@@ -107,17 +107,17 @@ def predict(
     decision_time: DecisionTime,
     *,
     leads: bool = True,
-    leases_end: bool = False,
+    leases_expire: bool = False,
     usual: UsualCourse | None = None,
 ) -> Prediction:
     """Predict the effects of a change. `changed_copy` is a copy of `current_view` that contains the change.
 
     This function modifies `changed_copy`. If `leads` is False, there is no coordinator, and only the owners act. If
-    `leases_end` is True, no node can renew its lease, so every owner stops its groups. `usual` is the result of
+    `leases_expire` is True, no node can renew its lease, so every owner stops its groups. `usual` is the result of
     `usual_course`, if the caller already has it.
     """
     usual = usual_course(current_view, decision_time) if usual is None else usual
-    found = _Run(changed_copy, decision_time).forward(leads=leads, leases_end=leases_end)
+    found = _Run(changed_copy, decision_time).forward(leads=leads, leases_expire=leases_expire)
     placement_state = PlacementState(current_view, decision_time.wall_s)
     return Prediction(
         tuple(
@@ -158,7 +158,7 @@ class _Run:
         self.decided = True
         """True if the cluster had a coordinator until the end of the prediction."""
 
-    def forward(self, *, leads: bool, leases_end: bool = False) -> Prediction:
+    def forward(self, *, leads: bool, leases_expire: bool = False) -> Prediction:
         """Make the coordinator's decisions, and let the owners execute them, until nothing changes."""
         view = self.view
         due = set(view.groups)
@@ -189,7 +189,7 @@ class _Run:
             due = set(batch.postponed) | view.touched | {group for group, waits in self.waits.items() if waits}
             due |= view.followers_of(due)
             view.touched.clear()
-        if leases_end:
+        if leases_expire:
             self._stop_nodes(sorted(view.authority.up()), "ended")
         unserved = tuple(
             Unserved(group, known.record.owner if known is not None else 0, self._why(group), before=False)

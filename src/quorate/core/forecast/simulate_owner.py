@@ -12,7 +12,7 @@ from typing import Final, Literal
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import in_maintenance
-from quorate.core.group_run.commands import BringOnline, Command, End, Respecify, TakeOffline
+from quorate.core.group_run.commands import BringOnline, Command, ForceOffline, Respecify, TakeOffline
 from quorate.core.group_run.probation import proven_anywhere
 from quorate.core.group_run.resource_maintenance import maintained
 from quorate.core.group_run.run import GroupRun
@@ -23,7 +23,7 @@ from quorate.model.resources.workload import Assignment, GroupStatus, ResourceSt
 MAX_ROUNDS: Final = 10_000
 """The maximum number of simulated steps for one group. A chain of dependencies takes one step per resource."""
 
-ENDS_AS: Final[Mapping[ResourceState, ResourceState]] = {"starting": "online", "stopping": "offline"}
+FINAL_STATE: Final[Mapping[ResourceState, ResourceState]] = {"starting": "online", "stopping": "offline"}
 
 
 class OwnerAction(LocalValue):
@@ -68,7 +68,7 @@ def simulate_assignment(
         run.resume(last_status.record, 0.0, wall_s)
         for resource, known in last_status.record.resources.items():
             resource_run = run.resources[resource]
-            resource_run.state = ENDS_AS.get(known.state, known.state)
+            resource_run.state = FINAL_STATE.get(known.state, known.state)
             resource_run.detail, resource_run.flags = known.detail, known.flags
     members, intent = view.resources_of.get(now.group, {}), view.intent(now.group)
     paused = view.node_intent(now.owner).paused
@@ -119,7 +119,7 @@ def _simulate_host(run: GroupRun, command: Command) -> OwnerAction | None:
         case BringOnline(spec=spec):
             run.reported(spec.id, "online", "")
             return OwnerAction("start", (spec.id,))
-        case TakeOffline(resource=resource) | End(resource=resource):
+        case TakeOffline(resource=resource) | ForceOffline(resource=resource):
             run.reported(resource, "offline", "")
             return OwnerAction("stop", (resource,))
         case Respecify():

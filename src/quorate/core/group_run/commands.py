@@ -28,7 +28,7 @@ class TakeOffline(LocalValue):
     """The number of the node to which the group moves. 0 if it stays, or if the node is not chosen yet."""
 
 
-class End(LocalValue):
+class ForceOffline(LocalValue):
     """Command: terminate the resource immediately, without a graceful stop."""
 
     resource: str
@@ -43,4 +43,4 @@ class Respecify(LocalValue):
     """Whether the resource is in maintenance from now on; None if its maintenance does not change."""
 
 
-Command = BringOnline | TakeOffline | End | Respecify
+Command = BringOnline | TakeOffline | ForceOffline | Respecify

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.core.group_run import restart_policy
-from quorate.core.group_run.commands import Command, End
+from quorate.core.group_run.commands import Command, ForceOffline
 from quorate.core.group_run.order import ResourceOrder
 from quorate.core.group_run.resource_run import ResourceRun
 from quorate.model.resources.workload import STOPPED_STATES, GroupIntent, Reason, ResourceSpec
@@ -17,7 +17,7 @@ EMBEDDED_AGAIN_S: Final = 3600.0
 """A second embedded failure within this many seconds is final, and gets no restart (behaviours 03 §14.3)."""
 
 
-def end_failing(
+def terminate_failed(
     now: float,
     number: int,
     members: Mapping[str, ResourceSpec],
@@ -50,7 +50,7 @@ def end_failing(
             _fail_by_check(spec, run, now)
         if run.failing:  # `failing` is still set if the command was lost with the connection to the host
             run.requested_state = "offline"
-            found.append(End(resource, number))
+            found.append(ForceOffline(resource, number))
     return found
 
 

@@ -12,9 +12,9 @@ from types import MappingProxyType
 from typing import assert_never
 
 from quorate.core.group_run import restart_policy
-from quorate.core.group_run.commands import BringOnline, Command, End, Respecify, TakeOffline
+from quorate.core.group_run.commands import BringOnline, Command, ForceOffline, Respecify, TakeOffline
 from quorate.core.group_run.durations import Durations
-from quorate.core.group_run.failing import end_failing, gives_up
+from quorate.core.group_run.failing import gives_up, terminate_failed
 from quorate.core.group_run.order import ResourceOrder
 from quorate.core.group_run.resource_run import ResourceRun
 from quorate.core.group_run.withdrawal import Withdrawal
@@ -97,7 +97,7 @@ class GroupRun:
         ]
         for resource in running:
             self.resources[resource].requested_state = "offline"
-        return tuple(End(resource, self._number) for resource in running)
+        return tuple(ForceOffline(resource, self._number) for resource in running)
 
     def has_pending_changes(self) -> bool:
         """Return True if a resource is starting or stopping, so that a report would soon be out of date."""
@@ -173,7 +173,7 @@ class GroupRun:
             run.is_spare = resource_order.is_spare(resource)
         self._note_first_start(members, wanted)
         ignored_failures = frozenset(members) if in_maintenance else maintained
-        commands = end_failing(now, assignment.number, members, self.resources, wanted, intent, ignored_failures)
+        commands = terminate_failed(now, assignment.number, members, self.resources, wanted, intent, ignored_failures)
         for run in self.resources.values():
             due += [at for at in (run.check_counts_at, run.check_is_current_at) if now < at < math.inf]
         for resource, spec in members.items():
@@ -202,7 +202,7 @@ class GroupRun:
         for resource, run in self.resources.items():
             if resource not in members and not run.requested_state and run.state != "unable_to_stop":
                 run.requested_state = "offline"
-                commands.append(End(resource, assignment.number))
+                commands.append(ForceOffline(resource, assignment.number))
         commands = [_with_promotion(command, promotions) for command in commands]
         self._note_times(commands, now)
         why_leave = gives_up(members, self.resources, wanted, resource_order, is_first_start=self._is_first_start)
@@ -275,7 +275,7 @@ class GroupRun:
                     self.resources[spec.id].starting_since = now
                 case TakeOffline(resource=resource):
                     self.resources[resource].stopping_since = now
-                case End() | Respecify():
+                case ForceOffline() | Respecify():
                     pass
                 case _:
                     assert_never(command)
@@ -362,7 +362,7 @@ class GroupRun:
                 return BringOnline(self.spec_for_host(spec), assignment.number, is_restart=True)
             case "starting" if must_stop:
                 run.requested_state = "offline"
-                return End(spec.id, assignment.number)
+                return ForceOffline(spec.id, assignment.number)
             case "online" if must_stop:
                 run.requested_state = "offline"
                 if assignment.phase == "run":

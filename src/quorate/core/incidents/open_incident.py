@@ -168,7 +168,7 @@ class OpenIncident:
         """Close the group in this incident, because another incident has taken it over."""
         if group in self.unsettled_groups:
             self.unsettled_groups.remove(group)
-            self.affected_groups[group].end("next_owner_failed", now_s, why)
+            self.affected_groups[group].finish("next_owner_failed", now_s, why)
 
     def record(self, view: ClusterView, now_s: float, wall_s: float) -> Incident:
         """Return the record to store for the incident, after it has ended."""

@@ -258,7 +258,7 @@ class IncidentRecorder:
                 made.add_group(one)
                 if group in resumption.frozen or not is_out_of_service(view, group):
                     restarted_s = 0.0 if group in resumption.frozen else restart_s(view, node, resumption, group)
-                    one.end("online", resumed_s + restarted_s)
+                    one.finish("online", resumed_s + restarted_s)
                     made.unsettled_groups.remove(group)
         self._open[made.id] = made
 

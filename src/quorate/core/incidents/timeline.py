@@ -46,7 +46,7 @@ class AffectedGroup(MutableState):
         """True if the group is settled, or if another incident has taken it over."""
         return self.done_s is not None
 
-    def end(self, outcome: IncidentOutcome, now_s: float, why: str = "") -> None:
+    def finish(self, outcome: IncidentOutcome, now_s: float, why: str = "") -> None:
         """Record how the incident ended for the group."""
         self.outcome, self.done_s, self.why = outcome, now_s, why
 
@@ -58,7 +58,7 @@ class AffectedGroup(MutableState):
         known = view.assignments.get(self.group)
         if known is None or self.group not in view.groups:
             has_ended = is_clone_instance(self.group)
-            self.end("offline", now_s, "the instance has stopped" if has_ended else "the group was deleted")
+            self.finish("offline", now_s, "the instance has stopped" if has_ended else "the group was deleted")
             return [] if has_ended else ["deleted"]
         event_codes: list[str] = []
         now, status = known.record, view.group_status(known.record)
@@ -77,12 +77,12 @@ class AffectedGroup(MutableState):
             self.stopped_s = now_s
             event_codes.append("stopped")
         if not wants_online(view.intent(self.group)):
-            self.end("offline", now_s, "the group should not be online any more")
+            self.finish("offline", now_s, "the group should not be online any more")
         elif now.phase == "hold":
             self.on_hold_since_s = now_s if self.on_hold_since_s is None else self.on_hold_since_s
             if now_s >= self.on_hold_since_s + STAYS_S:
                 why = "; ".join(in_past(view, reason) for reason in now.reasons if reason.code not in _TOLD)
-                self.end("on_hold", self.on_hold_since_s, why)
+                self.finish("on_hold", self.on_hold_since_s, why)
         elif not view.owner_is_up(now) or status is None or now.is_moving:
             pass  # the group is not settled, because no owner runs it yet
         elif status.gives_up is not None:
@@ -91,11 +91,11 @@ class AffectedGroup(MutableState):
                 self.failed_on += (self.owner,)
             self.gave_up_s = now_s if self.gave_up_s is None else self.gave_up_s
             if now_s >= self.gave_up_s + STAYS_S:
-                self.end("failed", self.gave_up_s, format_reason(view, status.gives_up))
+                self.finish("failed", self.gave_up_s, format_reason(view, status.gives_up))
         elif any(one.awaits_check for one in status.resources.values()):
             pass  # the group has started, but its health check has not passed yet
         elif is_as_desired(view.resources_of.get(self.group, {}).values(), view.intent(self.group), status):
-            self.end("online", now_s)
+            self.finish("online", now_s)
             event_codes.append("online")
         return event_codes
 

@@ -13,7 +13,7 @@ from quorate.core.authority.step_context import peer_of
 from quorate.core.cluster_view import ClusterView
 from quorate.core.network.blocked_heartbeats import possibly_down
 
-SLOW_ENDING_S: Final = 2.0
+SLOW_STOP_S: Final = 2.0
 """If a node has not stopped its resources this many seconds after its lease expired, its own status says so."""
 
 
@@ -37,9 +37,9 @@ def nodes_without_lease(view: ClusterView, node: int, report: Report) -> set[int
     return found
 
 
-def ending_nodes(view: ClusterView, node: int, report: Report) -> frozenset[int]:
+def stuck_stopping_nodes(view: ClusterView, node: int, report: Report) -> frozenset[int]:
     """Return the nodes that lost their lease a while ago, and have not finished stopping their resources."""
-    found = {node} if report.is_ending and report.now - report.lease_until >= SLOW_ENDING_S else set()
+    found = {node} if report.is_ending and report.now - report.lease_until >= SLOW_STOP_S else set()
     for one in report.heard:
         if one.up or one.silent or one.ended == one.peer.incarnation or one.peer.node in view.authority.joins:
             continue

@@ -60,7 +60,7 @@ class StartMember(LocalValue):
     """Action: start the etcd member on the quorum storage."""
 
 
-class EndMember(LocalValue):
+class StopMember(LocalValue):
     """Action: stop the etcd member on the quorum storage.
 
     `at_once` is True if any further write of the member is dangerous.
@@ -76,7 +76,7 @@ class ReleaseControl(LocalValue):
     reason: str
 
 
-ControlAction = ReadClaim | TakeControl | Renew | StartMember | EndMember | ReleaseControl
+ControlAction = ReadClaim | TakeControl | Renew | StartMember | StopMember | ReleaseControl
 
 
 class ClaimStatus(LocalValue):
@@ -191,10 +191,10 @@ class StorageControl:
     def _keep(self, now: float, lease_until: float) -> ControlAction | None:
         if now >= self.expires_at:
             reason = "this node could not renew its control of the quorum storage"
-            return EndMember(at_once=True, reason=reason) if self.runs else ReleaseControl(reason)
+            return StopMember(at_once=True, reason=reason) if self.runs else ReleaseControl(reason)
         reason = self._reason_to_leave(now, lease_until)
         if reason:
-            return EndMember(at_once=False, reason=reason) if self.runs else ReleaseControl(reason)
+            return StopMember(at_once=False, reason=reason) if self.runs else ReleaseControl(reason)
         if now >= self._renew_at():
             return Renew()
         if not self.runs and self.can_run and now >= self._start_at:

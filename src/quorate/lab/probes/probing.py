@@ -21,7 +21,7 @@ from quorate.lab.plan import CLIENT, LabError
 from quorate.runtime.own_programs import python_module
 
 START_TIMEOUT_S: Final = 10.0
-END_LIMIT_S: Final = 10.0
+EXIT_TIMEOUT_S: Final = 10.0
 
 
 @contextmanager
@@ -47,7 +47,7 @@ def probing(
         yield
     finally:
         prober.terminate()
-        code = prober.wait(END_LIMIT_S)
+        code = prober.wait(EXIT_TIMEOUT_S)
     if code:
         raise LabError("prober_failed", status=code, file=path)
 

@@ -27,7 +27,7 @@ from quorate.lab.type_check.trial_context import LabContext
 from quorate.model.base import Value, decode, encode
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
-from quorate.model.resources.resource_type import ENDED_BY_KERNEL, complete_properties, secret_values
+from quorate.model.resources.resource_type import KERNEL_ENFORCED_KINDS, complete_properties, secret_values
 from quorate.resource_host.facilities.address_table import PROLONG_INTERVAL_S
 from quorate.resources import find_type
 from quorate.resources.loading.own_types import load_from
@@ -125,7 +125,7 @@ class Trial:
         await self._call(resource, "terminate")
         await self._require_nothing("after terminate", "let terminate remove everything that online creates")
 
-    async def notices_end(self) -> None:
+    async def check_exit_detection(self) -> None:
         """The exit of the program is detected."""
         async with self._online() as (resource, programs):
             if not programs:
@@ -197,7 +197,7 @@ class Trial:
 
     async def obeys_lease(self) -> None:
         """Without a lease, the resource does not start."""
-        if ENDED_BY_KERNEL.isdisjoint(self._kind.manifest.handle_kinds):
+        if KERNEL_ENFORCED_KINDS.isdisjoint(self._kind.manifest.handle_kinds):
             raise NotApplicable
         resource = await self._new()
         assert self._context is not None
@@ -248,7 +248,7 @@ class Trial:
         """Return the last line that the type or its program logged, if any."""
         return self._context.lines[-1:] if self._context is not None else []
 
-    async def end(self) -> None:
+    async def clean_up(self) -> None:
         """Remove whatever a failed rule left behind, so that the next check starts from a clean state."""
         with contextlib.suppress(Exception):
             await self._call(await self._new(), "terminate")
@@ -311,10 +311,10 @@ class Trial:
         """Remove everything that the facilities created, as the sentinel does if a resource host exits."""
         if self._context is not None:
             self._context.has_lease = False  # the type's tasks would die with its host, so they may start nothing
-            await self._context.processes.end_all()
-            await self._context.units.end_all()
-            await self._context.mounts.end_all()
-            await self._context.addresses.end_all()
+            await self._context.processes.kill_all()
+            await self._context.units.kill_all()
+            await self._context.mounts.cut_all()
+            await self._context.addresses.remove_all()
 
     async def _left(self) -> list[Part]:
         """Return what is new on the machine, after giving the kernel a moment to clean up."""
@@ -372,7 +372,7 @@ async def run_trial(
     refreshing = start_task(trial.refresh_addresses(), "addresses")
     advice = (trial.notices_freeze, trial.needs_its_proof)
     rules = (
-        *(trial.starts, trial.repeats, trial.notices_end, trial.notices_freeze, trial.survives_interruption),
+        *(trial.starts, trial.repeats, trial.check_exit_detection, trial.notices_freeze, trial.survives_interruption),
         trial.obeys_lease,
         *(trial.declares_what_stays, trial.needs_its_proof, trial.refuses_wrong_values),
     )
@@ -384,12 +384,12 @@ async def run_trial(
         try:
             await rule()
         except NotApplicable:
-            await trial.end()
+            await trial.clean_up()
             continue
         except Broken as broken:
             fault = "; the last log line: ".join((str(broken), *trial.last_line()))
             result = TypeCheck(rule=name, fault=fault, remedy=broken.remedy, advice=rule in advice)
-            await trial.end()
+            await trial.clean_up()
         report(TrialEvent(result=result))
         if rule == trial.starts and result.fault:
             break

@@ -33,7 +33,7 @@ MAX_NODES: Final = 64
 """The maximum cluster size. A request with values for more nodes is rejected without checking each value."""
 
 
-ENDED_BY_KERNEL: Final = frozenset({"process", "address", "unit"})
+KERNEL_ENFORCED_KINDS: Final = frozenset({"process", "address", "unit"})
 """Handle kinds that the kernel removes within the stop timeout G, even if no Quorate process works (decision 0021,
 design §2). For units it needs systemd or one Quorate process (decision 0162)."""
 
@@ -41,7 +41,7 @@ design §2). For units it needs systemd or one Quorate process (decision 0162)."
 DISK_KINDS: Final = frozenset({"file_system", "replicated_disk"})
 """Handle kinds that the sentinel releases, but for which the kernel guarantees no deadline."""
 
-HANDLE_KINDS: Final = ENDED_BY_KERNEL | DISK_KINDS | {"unknown"}
+HANDLE_KINDS: Final = KERNEL_ENFORCED_KINDS | DISK_KINDS | {"unknown"}
 """Everything that `Manifest.handle_kinds` can contain. *unknown* stands for all changes that only the type can undo."""
 
 
@@ -145,7 +145,9 @@ class Manifest(Value, frozen=True, kw_only=True):
     @property
     def required_proof(self) -> ProofLevel:
         """Return the weakest proof with which a resource may start elsewhere after its node was lost (design §4)."""
-        harmless = ENDED_BY_KERNEL | {"replicated_disk"}  # the old primary can acknowledge no write (decision 0267)
+        harmless = KERNEL_ENFORCED_KINDS | {
+            "replicated_disk"
+        }  # the old primary can acknowledge no write (decision 0267)
         return "lease" if harmless.issuperset(self.handle_kinds) else "watchdog"
 
     @property
@@ -156,7 +158,7 @@ class Manifest(Value, frozen=True, kw_only=True):
     @property
     def changes_more(self) -> bool:
         """Return True if resources change their node in ways that only the code of the type can undo."""
-        return not (ENDED_BY_KERNEL | DISK_KINDS).issuperset(self.handle_kinds)
+        return not (KERNEL_ENFORCED_KINDS | DISK_KINDS).issuperset(self.handle_kinds)
 
     def allows_copies(self, properties: Mapping[str, PropertyValue]) -> bool:
         """Return True if a resource with these properties may be in a cloned group."""

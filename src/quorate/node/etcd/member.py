@@ -153,7 +153,7 @@ class LocalMember:
         self._on_archived = on_archived
         self._is_abandoned = context.saved_cluster.abandoned
         self._missed = 0
-        self._ended = False
+        self._stop_sent = False
         """True once the sentinel has been told not to restart the removed member."""
         self._marked_member = 0
         """The ID of the learner whose vote this daemon has recorded as pending, or 0."""
@@ -332,12 +332,12 @@ class LocalMember:
 
     async def _archive_directory(self) -> str:
         """Archive the directory of a member that was removed from etcd. It is never reused (design §3)."""
-        if "etcd" in self._context.processes or not self._ended:
+        if "etcd" in self._context.processes or not self._stop_sent:
             # Otherwise the sentinel would restart the member after it exits, with a new directory.
             self._context.send_to_sentinel(EndProcess("etcd"))
-            self._ended = True
+            self._stop_sent = True
             return "this node's etcd member was removed from the cluster, so its process is stopped"
-        self._ended = False
+        self._stop_sent = False
         message = await in_thread(archive_directory, self.data_dir, self._never_voted)
         self._on_archived()
         return message

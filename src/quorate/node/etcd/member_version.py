@@ -46,7 +46,7 @@ class MemberVersionTask:
         self._look_at_s = self._query_at_s = 0.0
         self._queried_pid = 0
         """The PID of the member that last responded."""
-        self._ended_pid = 0
+        self._restarted_pid = 0
         """The PID of the member whose restart this task has requested."""
         self._saved = load_versions(context.file_paths.etcd_versions)
 
@@ -116,11 +116,11 @@ class MemberVersionTask:
         """Restart the member with the installed version, or cancel the restart. No other node upgrades meanwhile."""
         context, view, report = self._context, self._view, self._report
         has_member = bool(context.own_member_url())
-        if self._file is None or (has_member and (pid != self._queried_pid or pid == self._ended_pid)):
+        if self._file is None or (has_member and (pid != self._queried_pid or pid == self._restarted_pid)):
             return  # the versions are not known yet, or the member is restarting
         may_restart = (
             has_member
-            and not self._ended_pid
+            and not self._restarted_pid
             and report.installed != report.running
             and not check_version(report.installed, untested=context.settings.allow_untested_etcd)
             and not installed_etcd_problems(view, context.node)
@@ -132,9 +132,9 @@ class MemberVersionTask:
         if may_restart and self._member.start_existing(context.own_spec(), context.nodes()):
             log.info("upgrade", detail=f"the etcd member restarts with etcd {report.installed}")
             context.send_to_sentinel(RestartProcess("etcd"))
-            self._ended_pid = pid
+            self._restarted_pid = pid
         else:
-            self._ended_pid = 0
+            self._restarted_pid = 0
             self._tell(replace(report, restarts=False))
 
     async def _do_others_respond(self) -> bool:

@@ -39,25 +39,25 @@ class LightTemporaryMember:
         self.since = 0.0
         self._context = context
         self._directory = context.file_paths.run / PROCESS
-        self._ended = False
+        self._stopped = False
 
     @property
     def nothing_runs(self) -> bool:
         """True if no temporary member runs, and its address has been removed from this machine."""
         processes = self._context.processes
-        return self._ended and self.replaced_node is None and bool(processes) and PROCESS not in processes
+        return self._stopped and self.replaced_node is None and bool(processes) and PROCESS not in processes
 
     async def start(self, other: NodeSpec) -> str:
         """Start a temporary member in place of the other node's member. Return why that failed, or "".
 
-        If this method raises, call `end` until `nothing_runs` is True, and start again.
+        If this method raises, call `stop` until `nothing_runs` is True, and start again.
         """
         context = self._context
         own = context.own_spec()
         members = await listed_by(context.file_paths, own, (own.peer_url, other.peer_url), LISTED_TIMEOUT_S)
         if not members:
             return "this node's etcd member does not list both voters"
-        self._ended = False
+        self._stopped = False
         await in_thread(self._make_folder)
         tls = await in_thread(temporary_member_certificate, context.file_paths, own, (other,), self._directory / "pki")
         settings = member_settings(
@@ -76,7 +76,7 @@ class LightTemporaryMember:
         self.replaced_node, self.since = other, boot_time_s()
         return ""
 
-    async def end(self) -> None:
+    async def stop(self) -> None:
         """Stop the temporary member. Call this repeatedly until `nothing_runs` is True.
 
         Its directory and address are removed once the sentinel has reported that the process has exited.
@@ -90,7 +90,7 @@ class LightTemporaryMember:
                 if spec.node != context.node:
                     self._address(spec, owned=False)
         await in_thread(shutil.rmtree, self._directory, ignore_errors=True)
-        self.replaced_node, self._ended = None, True
+        self.replaced_node, self._stopped = None, True
 
     def _make_folder(self) -> None:
         shutil.rmtree(self._directory, ignore_errors=True)

@@ -171,7 +171,7 @@ class LightWitnessTask:
         spec, temporary_member = self._context.quorum_spec, self._temporary_member
         kind = light_kind(spec)
         if not temporary_member.nothing_runs and (temporary_member.replaced_node is None or kind is None):
-            await temporary_member.end()  # left by a previous daemon, or still exiting
+            await temporary_member.stop()  # left by a previous daemon, or still exiting
             return CHECK_OFTEN_S
         if kind is None:
             self._access.close()
@@ -251,7 +251,7 @@ class LightWitnessTask:
         too_long = now > temporary_member.since + ELECTION_TIMEOUT_S and not pair.leads
         if pair.other is None or pair.spec is None or not named or too_long:
             access.won_record = None
-            await temporary_member.end()
+            await temporary_member.stop()
         elif pair.leads:
             await self._members.remove(pair.other, pair.spec, access.note_file)
 

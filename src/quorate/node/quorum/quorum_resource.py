@@ -208,7 +208,7 @@ class QuorumResourceTask:
             )
             self._running = start_task(context.supervisor.run("quorum link", self.connection.run), "quorum link")
         if not has_storage:
-            self._end_storage_process()
+            self._stop_storage_process()
             return
         lease_held = report is not None and report.lease_until > now
         own = context.own_spec()
@@ -223,7 +223,7 @@ class QuorumResourceTask:
         )
         self.connection.order(self._order(spec, own, mode))
 
-    def _end_storage_process(self) -> None:
+    def _stop_storage_process(self) -> None:
         """Stop the storage process as soon as it has released the storage that the cluster no longer uses."""
         self.connection.retire()
         if self.storage_status.controls_storage:

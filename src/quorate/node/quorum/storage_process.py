@@ -26,11 +26,11 @@ from quorate.adapters.quorum_storage.opening import open_storage
 from quorate.core.authority.timings import PROFILES
 from quorate.core.quorum.storage_claims import (
     ClaimStatus,
-    EndMember,
     ReadClaim,
     ReleaseControl,
     Renew,
     StartMember,
+    StopMember,
     StorageControl,
     TakeControl,
 )
@@ -41,7 +41,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
 from quorate.node.quorum.storage_server import QuorumStorageServer
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Control, Evidence, Progress, QuorumStorage, StorageLost
-from quorate.runtime.child_programs import end_owned, start_owned
+from quorate.runtime.child_programs import start_owned, stop_owned
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.process_setup import etcd_environment
 from quorate.runtime.tasks import start_task
@@ -65,8 +65,8 @@ class QuorumMember:
     At most one such process runs at a time. `ended` is called when it has exited, for any reason.
     """
 
-    def __init__(self, ended: Callable[[], None]) -> None:
-        self._ended = ended
+    def __init__(self, on_exit: Callable[[], None]) -> None:
+        self._on_exit = on_exit
         self._process: asyncio.subprocess.Process | None = None
         self._watch: asyncio.Task[None] | None = None
         self._started_at = 0.0
@@ -87,19 +87,19 @@ class QuorumMember:
         self._process = await start_owned(command, etcd_environment(), descriptors=descriptors)
         self._watch = start_task(self._wait(self._process), "quorum member")
 
-    async def end(self, *, timeout_s: float) -> None:
+    async def stop(self, *, timeout_s: float) -> None:
         """Stop the member's process if it runs, with SIGKILL after `timeout_s`, and wait for its exit."""
         process, watch = self._process, self._watch
         if process is None or watch is None:
             return
-        await end_owned(process, timeout_s)
+        await stop_owned(process, timeout_s)
         await watch  # no timeout: the storage must not be released while the member can still write
 
     async def _wait(self, process: asyncio.subprocess.Process) -> None:
         await process.wait()
         self.ran_s = boot_time_s() - self._started_at
         self._process = None
-        self._ended()
+        self._on_exit()
 
 
 class StorageNote(Value, frozen=True, kw_only=True):
@@ -127,7 +127,7 @@ class QuorumStorageProcess:
         self._storage_control: StorageControl | None = None
         self._control: Control | None = None
         self._claims: dict[tuple[str, int, str, int], Claim] = {}
-        self._ending = False
+        self._stopping = False
         self._woken = asyncio.Event()
         self._note = self._read_note()
         self._next_note_at = 0.0
@@ -144,19 +144,19 @@ class QuorumStorageProcess:
         """Execute orders until SIGTERM. Then stop the member, release the quorum storage, and return."""
         loop = asyncio.get_running_loop()
         for number in (signal.SIGTERM, signal.SIGINT):
-            loop.add_signal_handler(number, self._end)
+            loop.add_signal_handler(number, self._request_stop)
         await self._server.start()
         try:
-            while not (self._ending and (self._storage_control is None or not self._storage_control.has_control)):
+            while not (self._stopping and (self._storage_control is None or not self._storage_control.has_control)):
                 self._take_order()
                 await self._step()
         finally:
             self._forget_check()
-            await self._member.end(timeout_s=MEMBER_TIMEOUT_S)
+            await self._member.stop(timeout_s=MEMBER_TIMEOUT_S)
             await self._server.stop()
 
-    def _end(self) -> None:
-        self._ending = True
+    def _request_stop(self) -> None:
+        self._stopping = True
         self._wake()
 
     def _wake(self) -> None:
@@ -182,7 +182,9 @@ class QuorumStorageProcess:
             self._order = order
             self._open(order)
         if self._storage_control is not None:
-            self._storage_control.mode = "release" if self._ending or not (same or self._order is order) else order.mode
+            self._storage_control.mode = (
+                "release" if self._stopping or not (same or self._order is order) else order.mode
+            )
         if self._order is order and (self._note.path != order.path or not order.known):
             # If the cluster has no member on this storage, it may be a new directory with the name of a previous
             # storage.
@@ -208,10 +210,10 @@ class QuorumStorageProcess:
             return
         if self._member.running and self._server.storage_status.authorities != order.authorities:
             _log("the etcd member of the quorum resource is restarted, so that it accepts the new keys")
-            await self._end_member(storage_control, 0.0)  # etcd can hang in a graceful stop; a kill loses no data
+            await self._stop_member(storage_control, 0.0)  # etcd can hang in a graceful stop; a kill loses no data
         if self._member.running and order.member not in {"", self._member.name}:
             _log("the etcd member of the quorum resource is stopped: the cluster has replaced it")
-            await self._end_member(storage_control, 0.0)  # if it was removed while it started, it never learns of that
+            await self._stop_member(storage_control, 0.0)  # if it was removed while it started, it never learns of that
         self._check_member_process(storage_control)
         if self._data_in_doubt(storage_control, order):
             await self._check_data(storage_control, order)
@@ -226,9 +228,9 @@ class QuorumStorageProcess:
                 await self._renew(storage_control, order)
             case StartMember():
                 await self._start(storage_control, order)
-            case EndMember(at_once=at_once, reason=reason):
+            case StopMember(at_once=at_once, reason=reason):
                 _log(f"the etcd member of the quorum resource is stopped: {reason}")
-                await self._end_member(storage_control, 0.0 if at_once else MEMBER_TIMEOUT_S)
+                await self._stop_member(storage_control, 0.0 if at_once else MEMBER_TIMEOUT_S)
             case ReleaseControl(reason=reason):
                 await self._release_storage(storage_control, order, reason)
             case None:
@@ -410,7 +412,7 @@ class QuorumStorageProcess:
         self._forget_check()  # the member may be creating its data now
         self._update_status(runs=True, authorities=order.authorities)
 
-    async def _end_member(self, storage_control: StorageControl, timeout_s: float) -> None:
+    async def _stop_member(self, storage_control: StorageControl, timeout_s: float) -> None:
         """Stop the member. If its writes hang, as on NFS, even a killed member exits only when they return.
 
         Meanwhile another node can take the storage, and the cluster must look for the member there.
@@ -419,7 +421,7 @@ class QuorumStorageProcess:
             storage_control.expires_at - boot_time_s(), self._report_no_control
         )
         try:
-            await self._member.end(timeout_s=timeout_s)
+            await self._member.stop(timeout_s=timeout_s)
         finally:
             expiry.cancel()
 

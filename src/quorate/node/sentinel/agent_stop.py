@@ -31,7 +31,7 @@ class AgentStop:
     """Runs one agent-stopping process at a time, and remembers which agents it has stopped."""
 
     def __init__(self, file_paths: FilePaths) -> None:
-        self.children = Children(file_paths.log, lambda _: None, self._ended)
+        self.children = Children(file_paths.log, lambda _: None, self._on_exit)
         self._paths = file_paths
         self._stopping = self._stopped = frozenset[str]()
         self._next_at, self._pause_s = 0.0, FIRST_PAUSE_S
@@ -62,7 +62,7 @@ class AgentStop:
         self.children.table.clear()
         self.children.keep(NAME, argv, boot_time_s())
 
-    def _ended(self, _: Child, status: int) -> None:
+    def _on_exit(self, _: Child, status: int) -> None:
         if status == 0:
             self._stopped |= self._stopping
             log(f"OCF agents that have stopped: {len(self._stopping)}")
@@ -75,7 +75,7 @@ class AgentStop:
 
     def forget(self, *, has_hosts: bool) -> None:
         """Forget all stops, because resources may start again. `has_hosts` is True if their resource hosts survive."""
-        self.children.end(NAME, signal.SIGKILL)
+        self.children.stop(NAME, signal.SIGKILL)
         for resource in () if has_hosts else self._stopped:
             mark_path(self._paths.hosts, resource).unlink(missing_ok=True)  # the next host need not stop it again
         self._stopping = self._stopped = frozenset()

@@ -16,7 +16,7 @@ from typing import Final
 
 from quorate.adapters.kernel.packet_filter import GuardError, Isolation
 from quorate.node.hardening import log
-from quorate.node.sentinel.holdings import HandleRegistry, end_holding
+from quorate.node.sentinel.holdings import HandleRegistry, terminate_handle
 from quorate.wire.holdings import ProcessHandle
 from quorate.wire.sentinel_channel import CarryOutDrill
 
@@ -42,7 +42,7 @@ class DrillRunner:
                 for handle, resource in list(self._handles.resources.items()):
                     if resource == drill.resource and isinstance(handle, ProcessHandle):
                         with contextlib.suppress(OSError):
-                            if (handle := end_holding(handle)) >= 0:
+                            if (handle := terminate_handle(handle)) >= 0:
                                 os.close(handle)
             case "isolate":
                 duration_ms = min(max(drill.duration_ms, 1), MAX_ISOLATION_MS)

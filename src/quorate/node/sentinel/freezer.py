@@ -29,7 +29,7 @@ from quorate.core.authority.messages import GroupLimit
 from quorate.files import control_groups
 from quorate.files.unit_permissions import allow_start, forbid_start, permission_path
 from quorate.node.hardening import log
-from quorate.node.sentinel.holdings import HandleRegistry, close_handle, in_ending_order
+from quorate.node.sentinel.holdings import HandleRegistry, close_handle, in_termination_order
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.holdings import (
     AddressHandle,
@@ -73,7 +73,7 @@ class Freezer:
         self._frozen_at: float | None = None
         self._kept: dict[str, tuple[str, ...]] = {}
         """The resources of each group that stays frozen."""
-        self._ending: dict[Holding, int] = {}
+        self._terminating: dict[Holding, int] = {}
         """The handles being terminated, each with a descriptor that becomes readable when it is time to retry."""
         self._removed: set[AddressHandle] = set()
         self._lost_routes: list[StaticRoute] = []
@@ -122,7 +122,7 @@ class Freezer:
         self._remove_addresses()
         left = set(static_routes() or ()) if routes else set()
         self._lost_routes = [route for route in routes or () if route not in left]
-        self._end_others(self._handles.held)
+        self._terminate_others(self._handles.held)
         self._is_settled, self._check_at = False, 0.0
         log(f"{FREEZES}: {len(self._kept)}; all other groups are killed")
 
@@ -130,7 +130,7 @@ class Freezer:
         """Start killing all frozen groups except these."""
         log(f"frozen groups that have reached suspend_limit_s and are killed: {len(self._kept.keys() - groups)}")
         self._kept = {group: resources for group, resources in self._kept.items() if group in groups}
-        self._end_others(self._handles.held)
+        self._terminate_others(self._handles.held)
         self._is_settled = False
 
     def check(self, now: float) -> None:
@@ -146,13 +146,13 @@ class Freezer:
                 self._search_at = now + SEARCH_S
                 self._require_nothing_outside(set(control_groups.processes_in(self._group)))
             return
-        self._end_others([held for held, handle in list(self._ending.items()) if self._is_due(held, handle)])
-        if self._ending or not all(map(control_groups.is_frozen, directories)):
+        self._terminate_others([held for held, handle in list(self._terminating.items()) if self._is_due(held, handle)])
+        if self._terminating or not all(map(control_groups.is_frozen, directories)):
             return
         self._stop_programs()  # a resource host may have acted until it was frozen
         self._remove_addresses()
-        self._end_others(self._handles.held)
-        if not self._ending and all(control_groups.is_frozen(_directory_of(held)) for held in self._frozen_units):
+        self._terminate_others(self._handles.held)
+        if not self._terminating and all(control_groups.is_frozen(_directory_of(held)) for held in self._frozen_units):
             self._is_settled, self._search_at = True, now + SEARCH_S
             self._on_settled(frozenset(self._kept))
 
@@ -161,7 +161,7 @@ class Freezer:
         inside = set(control_groups.processes_in(self._group))
         self._require_nothing_outside(inside)
         self._give_up([held for held in self._of_kept() if not self._freeze(held, inside)])
-        self._end_others([held for held in self._handles.held if isinstance(held, _PROGRAMS)])
+        self._terminate_others([held for held in self._handles.held if isinstance(held, _PROGRAMS)])
 
     def _give_up(self, handles: Iterable[Holding]) -> None:
         """Exclude the groups of these handles from the suspension."""
@@ -206,21 +206,21 @@ class Freezer:
         kept = {resource for resources in self._kept.values() for resource in resources}
         return [held for held in self._handles.held if self._handles.resources.get(held) in kept]
 
-    def _end_others(self, handles: Iterable[Holding]) -> None:
+    def _terminate_others(self, handles: Iterable[Holding]) -> None:
         """Start terminating those of these handles that do not stay frozen."""
         kept = set(self._of_kept())
-        for held in in_ending_order(handles):
-            if held not in kept and held not in self._ending and not isinstance(held, AddressHandle):
-                handle = self._handles.end(held)
+        for held in in_termination_order(handles):
+            if held not in kept and held not in self._terminating and not isinstance(held, AddressHandle):
+                handle = self._handles.terminate(held)
                 if handle >= 0:
-                    self._ending[held] = handle
+                    self._terminating[held] = handle
 
     def _is_due(self, held: Holding, handle: int) -> bool:
         poll = select.poll()
         poll.register(handle, select.POLLIN)
         if not poll.poll(0):
             return False
-        close_handle(self._ending.pop(held))
+        close_handle(self._terminating.pop(held))
         return True
 
     # ---------------------------------------------------------------- resuming
@@ -259,9 +259,9 @@ class Freezer:
         self._forget()
 
     def _forget(self) -> None:
-        for handle in self._ending.values():
+        for handle in self._terminating.values():
             os.close(handle)
-        self._frozen_at, self._kept, self._ending = None, {}, {}
+        self._frozen_at, self._kept, self._terminating = None, {}, {}
         self._removed, self._frozen_units, self._forbidden = set(), set(), set()
 
 

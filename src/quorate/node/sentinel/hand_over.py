@@ -39,7 +39,7 @@ class BadHandOver(ValueError):
 
 
 @dataclass(frozen=True, slots=True)
-class EndOfNode:
+class ShutdownState:
     """Whether and how the node is being stopped."""
 
     limit_at: float = 0.0
@@ -65,7 +65,7 @@ class HandOver:
     """The descriptors of the connections to the resource hosts."""
     lock: int
     """The descriptor of the lock file, which stays locked."""
-    end: EndOfNode
+    end: ShutdownState
     routes: dict[int, str]
     """The network over which this node reaches the fabric address of each other node."""
     request: str = ""
@@ -150,7 +150,7 @@ def read(path: Path, key: bytes) -> HandOver:
             service=int(raw["service"]),
             hosts=tuple(map(int, raw["hosts"])),
             lock=int(raw["lock"]),
-            end=EndOfNode(**raw["end"]),
+            end=ShutdownState(**raw["end"]),
             routes={int(node): str(network) for node, network in raw["routes"].items()},
             request=str(raw["request"]),
             stand_in=int(raw["stand_in"]),

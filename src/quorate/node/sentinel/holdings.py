@@ -23,13 +23,13 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.file_systems import end_file_system, end_network_file_system, forget_end
+from quorate.adapters.file_systems import clear_shutdown_markers, force_release, force_release_network
 from quorate.adapters.kernel.interfaces import delete_address
 from quorate.adapters.process import kernel
 from quorate.adapters.process.proc import start_time_ticks
-from quorate.adapters.replicated_disks import end_replicated_disk
-from quorate.files.control_groups import end_control_group
-from quorate.files.unit_permissions import end_unit, forbid_start, stop_list_path
+from quorate.adapters.replicated_disks import take_down_in_child
+from quorate.files.control_groups import destroy_cgroup
+from quorate.files.unit_permissions import forbid_start, kill_and_forbid, stop_list_path
 from quorate.node.hardening import log
 from quorate.node.sentinel.agent_stop import AgentStop
 from quorate.runtime.own_programs import python_module
@@ -110,7 +110,7 @@ class HandleRegistry:
     def add(self, handle: Holding, host: str, resource: str = "") -> None:
         """Add a handle before a resource host starts or adds it. Raises OSError if the list cannot be written."""
         if isinstance(handle, FileSystemHandle):
-            forget_end(handle.number)
+            clear_shutdown_markers(handle.number)
         self.held[handle] = host
         self.resources[handle] = resource
         self._write()
@@ -139,10 +139,10 @@ class HandleRegistry:
         if self._agents is not None:
             self._agents.forget(has_hosts=has_hosts)
 
-    def end(self, handle: Holding) -> int:
-        """Start terminating a handle, like `end_holding`. For an agent's changes, call its `stop`."""
+    def terminate(self, handle: Holding) -> int:
+        """Start terminating a handle, like `terminate_handle`. For an agent's changes, call its `stop`."""
         if not isinstance(handle, OtherHandle) or self._agents is None:
-            return end_holding(handle)
+            return terminate_handle(handle)
         if self._agents.has_stopped(handle.resource):
             return -1
         # The first call starts no process: everything else must be killed or frozen within G.
@@ -174,7 +174,7 @@ class HandleRegistry:
 
 def _still_runs(handle: Holding) -> bool:
     """Kill a handle's processes. Return True if one is left, which could redo what `stop` has undone."""
-    handle = end_holding(handle) if isinstance(handle, ProcessHandle | CgroupHandle) else -1
+    handle = terminate_handle(handle) if isinstance(handle, ProcessHandle | CgroupHandle) else -1
     if handle >= 0:
         os.close(handle)
     return handle >= 0
@@ -186,7 +186,7 @@ def _entry(handle: Holding, host: str, resource: str) -> str:
     return json.dumps({"holding": holding_to_json(handle), "host": host, "resource_id": resource})
 
 
-def in_ending_order(held: Iterable[Holding]) -> list[Holding]:
+def in_termination_order(held: Iterable[Holding]) -> list[Holding]:
     """Sort handles in the order in which they must be terminated: file systems and disks last.
 
     If ext4 is shut down during a write, the kernel can tell the program that lost data is on disk. So the program is
@@ -206,7 +206,7 @@ NO_SUCH_PROCESS: Final = frozenset({errno.ESRCH, errno.ENOENT, errno.EINVAL})
 """The errors of pidfd_open for a PID that is unused or now belongs to a thread. For a thread, kernels differ."""
 
 
-def end_holding(handle: Holding) -> int:
+def terminate_handle(handle: Holding) -> int:
     """Start terminating one handle: kill the process, delete the address, or shut down the file system.
 
     Return -1 if it no longer exists. Otherwise return a descriptor, and call this function again when that becomes
@@ -218,28 +218,28 @@ def end_holding(handle: Holding) -> int:
             delete_address(index, address, length)  # an interface that was removed took the address with it
             return -1
         case ProcessHandle():
-            return _end_process(handle)
+            return _kill_process(handle)
         case CgroupHandle():
-            return -1 if end_control_group(Path(handle.folder)) else kernel.timer(CGROUP_CHECK_S)
+            return -1 if destroy_cgroup(Path(handle.folder)) else kernel.timer(CGROUP_CHECK_S)
         case UnitHandle():
-            return _end_unit(handle)
+            return _terminate_unit(handle)
         case FileSystemHandle():
-            return end_file_system(handle.device, handle.number)
+            return force_release(handle.device, handle.number)
         case NetworkFileSystemHandle():
-            return end_network_file_system(handle.source)
+            return force_release_network(handle.source)
         case ReplicatedDiskHandle():
-            return end_replicated_disk(handle.minor)
+            return take_down_in_child(handle.minor)
         case OtherHandle():
             # Without the resource type, only a reboot undoes it. This pidfd never becomes readable.
             return os.pidfd_open(os.getpid())
 
 
-def _end_unit(handle: UnitHandle) -> int:
+def _terminate_unit(handle: UnitHandle) -> int:
     """Kill a unit. If it has a stop list, start a program that lets systemd stop it instead."""
     try:
         stop_list = stop_list_path(handle.unit).open("rb")
     except FileNotFoundError:
-        return end_unit(handle.unit, handle.control_group)
+        return kill_and_forbid(handle.unit, handle.control_group)
     forbid_start(handle.unit)
     with stop_list:
         try:
@@ -252,7 +252,7 @@ def _end_unit(handle: UnitHandle) -> int:
         return os.pidfd_open(pid)
 
 
-def _end_process(handle: ProcessHandle) -> int:
+def _kill_process(handle: ProcessHandle) -> int:
     try:
         handle = os.pidfd_open(handle.pid)
     except OSError as problem:
@@ -277,7 +277,7 @@ def _end_process(handle: ProcessHandle) -> int:
 
 
 def close_handle(handle: int) -> None:
-    """Close a descriptor from `end_holding` that has become readable, and reap its process if it is a child."""
+    """Close a descriptor from `terminate_handle` that has become readable, and reap its process if it is a child."""
     with contextlib.suppress(OSError):  # most descriptors do not belong to children of the sentinel
         os.waitid(os.P_PIDFD, handle, os.WEXITED | os.WNOHANG)
     os.close(handle)

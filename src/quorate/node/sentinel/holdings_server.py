@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.node.hardening import log
-from quorate.node.sentinel.holdings import HandleRegistry, close_handle, end_holding, in_ending_order
+from quorate.node.sentinel.holdings import HandleRegistry, close_handle, in_termination_order, terminate_handle
 from quorate.node.sentinel.processes import HOST_PREFIX, Children
 from quorate.node.sentinel.service_connection import listen
 from quorate.runtime.clock import boot_time_s
@@ -58,7 +58,7 @@ class HandlesServer:
         self._host_of = host_of
         self._connections: dict[socket.socket, messages.LineSplitter] = {}
         self._pending_handles: dict[str, set[int]] = {}
-        self._ending_holdings: set[Holding] = set()
+        self._terminating: set[Holding] = set()
         """The handles that a dead resource host left behind and that are being terminated."""
 
     def listen(self, path: Path, previous: Iterable[int] = ()) -> None:
@@ -72,7 +72,7 @@ class HandlesServer:
 
         Return None while a message is incomplete or something is being terminated, because that cannot be handed over.
         """
-        if self._pending_handles or self._ending_holdings:
+        if self._pending_handles or self._terminating:
             return None
         if any(splitter.is_incomplete for splitter in self._connections.values()):
             return None
@@ -129,7 +129,7 @@ class HandlesServer:
         """
         while True:
             try:
-                return self.end_leftovers()
+                return self.terminate_leftovers()
             except LeftoversRemain as problem:
                 log(
                     f"programs or addresses are left from the last run of this node: {problem}; "
@@ -137,14 +137,14 @@ class HandlesServer:
                 )
                 time.sleep(LEFTOVERS_RETRY_S)
 
-    def end_leftovers(self) -> str:
+    def terminate_leftovers(self) -> str:
         """Terminate the processes and addresses that a previous sentinel left since the last boot.
 
         Return the incarnation that is certainly dead, or "". Raises LeftoversRemain if one of them remains; the node
         must then not take part in the cluster (rule 13).
         """
         deadline = boot_time_s() + LEFTOVERS_TIMEOUT_S
-        while ending := self._begin_to_end_leftovers():
+        while ending := self._start_terminating_leftovers():
             with selectors.DefaultSelector() as poll:
                 for handle in ending:
                     poll.register(handle, selectors.EVENT_READ)
@@ -158,58 +158,58 @@ class HandlesServer:
         self.handles.clear()
         return self.handles.incarnation if self.handles.same_boot else ""
 
-    def _begin_to_end_leftovers(self) -> dict[int, Holding]:
+    def _start_terminating_leftovers(self) -> dict[int, Holding]:
         """Start terminating everything on the list. Return what may still exist, by the descriptor to wait on."""
         ending: dict[int, Holding] = {}
-        for held in in_ending_order(self.handles.held):
+        for held in in_termination_order(self.handles.held):
             try:
-                handle = self.handles.end(held)
+                handle = self.handles.terminate(held)
             except OSError as problem:
                 raise LeftoversRemain(f"{held} cannot be stopped: {problem}") from problem
             if handle >= 0:
                 ending[handle] = held
         return ending
 
-    def end_all(self, incarnation: str, children: Children) -> None:
+    def terminate_all(self, incarnation: str, children: Children) -> None:
         """Terminate all processes and addresses of resources, and call `ended` when they are gone.
 
         Raises OSError if one cannot be terminated and may still exist. The sentinel then exits, and the kernel kills
         its children. The next sentinel reads the same list and terminates the rest. The incarnation is never confirmed
         dead before everything is gone.
         """
-        handles = self._end_held()
+        handles = self._terminate_held()
         for name, child in children.table.items():
             if name.startswith(HOST_PREFIX) and child.handle >= 0:
                 handles[os.dup(child.handle)] = os.close  # `children` reaps the resource host
                 children.kill(name)
-        self._wait_for_ends(incarnation, handles)
+        self._wait_for_exits(incarnation, handles)
 
-    def _end_held(self) -> dict[int, Callable[[int], None]]:
+    def _terminate_held(self) -> dict[int, Callable[[int], None]]:
         """Start terminating everything on the list. Return the descriptors to wait on, each with its close function."""
-        ordered = in_ending_order(self.handles.held)
-        return {handle: close_handle for held in ordered if (handle := self.handles.end(held)) >= 0}
+        ordered = in_termination_order(self.handles.held)
+        return {handle: close_handle for held in ordered if (handle := self.handles.terminate(held)) >= 0}
 
-    def _wait_for_ends(self, incarnation: str, handles: dict[int, Callable[[int], None]]) -> None:
+    def _wait_for_exits(self, incarnation: str, handles: dict[int, Callable[[int], None]]) -> None:
         self._pending_handles[incarnation] = waiting = set(handles)
         for handle, close in handles.items():
-            self._selector.register(handle, selectors.EVENT_READ, self._end_handler(incarnation, handle, close))
+            self._selector.register(handle, selectors.EVENT_READ, self._exit_handler(incarnation, handle, close))
         if not waiting:
-            self._finish_ending(incarnation)
+            self._finish_termination(incarnation)
 
-    def _end_handler(self, incarnation: str, handle: int, close: Callable[[int], None]) -> Callable[[], None]:
-        def on_end() -> None:
+    def _exit_handler(self, incarnation: str, handle: int, close: Callable[[int], None]) -> Callable[[], None]:
+        def on_exit() -> None:
             self._selector.unregister(handle)
             close(handle)
             waiting = self._pending_handles.get(incarnation, set())
             waiting.discard(handle)
             if not waiting and incarnation in self._pending_handles:
-                self._wait_for_ends(
-                    incarnation, self._end_held()
+                self._wait_for_exits(
+                    incarnation, self._terminate_held()
                 )  # also terminate what a resource host started while it was being killed
 
-        return on_end
+        return on_exit
 
-    def _finish_ending(self, incarnation: str) -> None:
+    def _finish_termination(self, incarnation: str) -> None:
         del self._pending_handles[incarnation]
         self.handles.clear()
         log(f"all programs and addresses of incarnation {incarnation} are gone")
@@ -219,11 +219,11 @@ class HandlesServer:
         """Return True if a dead resource host has left no process or address. Retry terminating any that remain."""
         self.host_died(host)
         left = (held for held, owner in self.handles.held.items() if owner == host)
-        return all(isinstance(held, OtherHandle) and not self.is_ending for held in left)
+        return all(isinstance(held, OtherHandle) and not self.is_terminating for held in left)
 
     @property
-    def is_ending(self) -> bool:
-        """True from `end_all` until everything is gone."""
+    def is_terminating(self) -> bool:
+        """True from `terminate_all` until everything is gone."""
         return bool(self._pending_handles)
 
     def host_died(self, host: str) -> None:
@@ -237,28 +237,28 @@ class HandlesServer:
             held
             for held, owner in self.handles.held.items()
             # The next resource host starts the resource again here, and its type first removes what was left.
-            if owner == host and held not in self._ending_holdings and not isinstance(held, OtherHandle)
+            if owner == host and held not in self._terminating and not isinstance(held, OtherHandle)
         ]
         for held in left:
-            self._end_left_holding(held)
+            self._terminate_orphan(held)
 
-    def _end_left_holding(self, held: Holding) -> None:
+    def _terminate_orphan(self, held: Holding) -> None:
         try:
-            handle = end_holding(held)
+            handle = terminate_handle(held)
         except OSError as problem:
             log(f"what a resource host has left cannot be stopped: {problem}")
             return  # it stays on the list until the whole incarnation is terminated
         if handle >= 0:
-            self._ending_holdings.add(held)
+            self._terminating.add(held)
             self._selector.register(handle, selectors.EVENT_READ, self._removal_handler(held, handle))
         else:
             self.handles.remove(held)
 
     def _removal_handler(self, held: messages.Holding, handle: int) -> Callable[[], None]:
-        def on_end() -> None:
+        def on_exit() -> None:
             self._selector.unregister(handle)
             close_handle(handle)
-            self._ending_holdings.discard(held)
-            self._end_left_holding(held)
+            self._terminating.discard(held)
+            self._terminate_orphan(held)
 
-        return on_end
+        return on_exit

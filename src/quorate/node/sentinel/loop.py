@@ -334,9 +334,9 @@ class SentinelLoop:
         if now - self._reported_at >= self._quickest_s:
             self._report(now)
 
-    def all_ended(self, incarnation: str, now: float) -> None:
+    def on_all_terminated(self, incarnation: str, now: float) -> None:
         """Record that all processes and addresses of an incarnation are certainly gone."""
-        self._outputs += self.lease.all_ended(incarnation, now)
+        self._outputs += self.lease.confirm_stopped(incarnation, now)
         self.links.watch(self.lease.order.watched, now)
         self._send_heartbeats(now)
         self._report(now)
@@ -353,9 +353,9 @@ class SentinelLoop:
         self._outputs += self.lease.settled(frozen, now)
         self._report(now)
 
-    def end(self, reason: str, now: float) -> None:
+    def terminate(self, reason: str, now: float) -> None:
         """Permanently terminate all resources of the current incarnation, whether running or frozen."""
-        self._outputs += self.lease.end(reason, now)
+        self._outputs += self.lease.revoke(reason, now)
 
     def stopping(self, now: float) -> None:
         """Release the coordinator role immediately, because the daemon is stopping (rule 12)."""

@@ -24,7 +24,7 @@ from quorate.node.sentinel import hand_over
 from quorate.node.sentinel.hand_over import BadHandOver, HandOver
 from quorate.node.sentinel.known_cluster import StartupConfig
 from quorate.node.sentinel.loop import SentinelLoop
-from quorate.node.sentinel.processes import ENDING_SIGNALS, end_with_parent
+from quorate.node.sentinel.processes import STOP_SIGNALS, die_with_parent
 from quorate.runtime.own_programs import python_module
 from quorate.wire import sentinel_channel as channel
 
@@ -99,12 +99,12 @@ class NextProgram:
         own, of_next = socket.socketpair()
         was_executed, executes = os.pipe()  # exec closes the write end, which tells the stand-in to start
         # Block signals until the new program can handle them. Their default action would kill the sentinel.
-        previous = signal.pthread_sigmask(signal.SIG_BLOCK, ENDING_SIGNALS)
+        previous = signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
         parent, why = os.getpid(), ""
         try:
             stand_in = os.fork()
             if stand_in == 0:
-                end_with_parent(parent)
+                die_with_parent(parent)
                 os.close(executes)
                 of_next.close()
                 if os.read(was_executed, 1):

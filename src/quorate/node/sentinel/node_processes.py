@@ -58,7 +58,9 @@ class NodeProcesses:
         guard: str,
         send: Callable[[channel.Processes], None],
     ) -> None:
-        self.children = Children(file_paths.log, self._started, self._ended, self._may_start, ProcessRights(file_paths))
+        self.children = Children(
+            file_paths.log, self._started, self._on_exit, self._may_start, ProcessRights(file_paths)
+        )
         self.children.proxy = Proxy(str(options.get("proxy", "")), str(options.get("no_proxy", "")))
         self._file_paths = file_paths
         self._has_console = bool(options.get("console_port", 7404))
@@ -159,7 +161,7 @@ class NodeProcesses:
     def take_over(self, previous: Iterable[ChildState], upgrade: str, now: float) -> None:
         """Adopt the processes from before a re-exec. `upgrade` is the ID of the upgrade."""
         self.children.take_over(previous, now)
-        self.children.end(CONSOLE)  # the next browser starts the one of this release
+        self.children.stop(CONSOLE)  # the next browser starts the one of this release
         self._upgrade = upgrade
 
     def replace_daemon(self, now: float) -> None:
@@ -234,7 +236,7 @@ class NodeProcesses:
         self._selector.unregister(child.handle)
         self.children.reap(child.name, boot_time_s())
 
-    def _ended(self, child: Child, status: int) -> None:
+    def _on_exit(self, child: Child, status: int) -> None:
         if not child.stopping and not child.replaced:
             how = f"signal {os.WTERMSIG(status)}" if os.WIFSIGNALED(status) else f"status {os.WEXITSTATUS(status)}"
             log(f"process {child.name} ended ({how})")

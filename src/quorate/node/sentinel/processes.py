@@ -35,7 +35,7 @@ from quorate.runtime.proxy import Proxy
 _PR_SET_PDEATHSIG: Final = 1
 _LIBC = ctypes.CDLL(None, use_errno=True)
 
-ENDING_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
+STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 DAEMON: Final = "service"
 HOST_PREFIX: Final = "host-"
 PAUSE_FIRST_S: Final = 0.05
@@ -56,7 +56,7 @@ ETCD_TIMER_SLACK_US: Final = 1000
 """The timer slack of etcd. Without it, a thread of a busy etcd wakes every 20 microseconds (decision 0205)."""
 
 
-def end_with_parent(parent: int) -> None:
+def die_with_parent(parent: int) -> None:
     """Have the kernel kill this process when its parent exits. Call this after fork."""
     _LIBC.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
     if os.getppid() != parent:
@@ -98,14 +98,14 @@ class ChildState:
 class Children:
     """Starts, monitors and stops all child processes of the sentinel.
 
-    `on_started` is called with each started child, and `on_ended` with each exited child and its wait status.
+    `on_started` is called with each started child, and `on_exit` with each exited child and its wait status.
     """
 
     def __init__(
         self,
         directory: Path,
         on_started: Callable[[Child], None],
-        on_ended: Callable[[Child, int], None],
+        on_exit: Callable[[Child, int], None],
         may_start: Callable[[str], bool] = lambda _: True,
         confine: Callable[[Child], None] = lambda _: None,
     ) -> None:
@@ -116,7 +116,7 @@ class Children:
         """
         self._log = directory
         self._on_started = on_started
-        self._on_ended = on_ended
+        self._on_exit = on_exit
         self._may_start = may_start
         self._confine = confine
         self.groups: NodeGroups | None = None
@@ -186,7 +186,7 @@ class Children:
         if self.groups is not None:
             join_group(self.groups.node, child.pid)
 
-    def end(self, name: str, number: int = signal.SIGTERM) -> None:
+    def stop(self, name: str, number: int = signal.SIGTERM) -> None:
         """Send a signal to stop the process, and do not restart it."""
         child = self.table.get(name)
         if child is not None:
@@ -194,7 +194,7 @@ class Children:
             self.kill(name, number)
 
     def kill(self, name: str, number: int = signal.SIGKILL) -> None:
-        """Send a signal to the process. If it exits, it is restarted, unless `end` was called for it."""
+        """Send a signal to the process. If it exits, it is restarted, unless `stop` was called for it."""
         child = self.table.get(name)
         if child is not None and child.handle >= 0:
             try:
@@ -229,7 +229,7 @@ class Children:
             child.pause_s = 0.0 if steady or child.pause_s == 0.0 else min(child.pause_s * 2, MAX_BACKOFF_S)
             child.start_at = now + child.pause_s
             child.pause_s = child.pause_s or PAUSE_FIRST_S
-        self._on_ended(child, status)
+        self._on_exit(child, status)
 
     def hanging(self, now: float) -> list[str]:
         """Return the children that have been stopped by a signal, or told to exit, for at least `HANG_LIMIT_S`.
@@ -251,7 +251,7 @@ class Children:
         parent = os.getpid()
         # Block signals until the new process has its own signal handlers. Without this block, the sentinel's handlers
         # would run in the new process, and the signals would be lost.
-        blocked = signal.pthread_sigmask(signal.SIG_BLOCK, ENDING_SIGNALS)
+        blocked = signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
         try:
             pid = os.fork()
         except OSError as problem:  # fork fails for now; the existing processes must keep running
@@ -284,8 +284,8 @@ class Children:
         """Set up the forked child and exec its program. Never returns."""
         try:
             os.setsid()
-            end_with_parent(parent)
-            for number in (*ENDING_SIGNALS, signal.SIGPIPE):
+            die_with_parent(parent)
+            for number in (*STOP_SIGNALS, signal.SIGPIPE):
                 signal.signal(number, signal.SIG_DFL)
             signal.pthread_sigmask(signal.SIG_SETMASK, ())
             try:
@@ -305,7 +305,7 @@ class Children:
             with contextlib.suppress(OSError):  # without it, the process merely uses more CPU time
                 kernel.set_timer_slack(ETCD_TIMER_SLACK_US if child.name == "etcd" else USUAL_TIMER_SLACK_US)
             self._confine(child)
-            end_with_parent(parent)  # the kernel clears the parent-death signal when the user changes
+            die_with_parent(parent)  # the kernel clears the parent-death signal when the user changes
             os.execve(child.argv[0], list(child.argv), self._environment(child.name))  # noqa: S606
         except OSError as problem:
             os.write(2, f"{child.argv[0]}: {problem}\n".encode())

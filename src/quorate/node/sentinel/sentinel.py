@@ -22,7 +22,7 @@ import tomllib
 from typing import Final, cast
 
 from quorate.core.authority.heartbeat_intervals import Paces
-from quorate.core.authority.lease import EXPIRED, DaemonHung, EndAll, KeepOnly, LeaseMoved, Resume, Suspend
+from quorate.core.authority.lease import EXPIRED, DaemonHung, KeepOnly, LeaseMoved, Resume, StopAll, Suspend
 from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
 from quorate.core.authority.timings import ENDING_FRACTION, FREEZING_FRACTION, Pace
 from quorate.node.config.paths import FilePaths
@@ -33,7 +33,7 @@ from quorate.node.sentinel.agent_stop import AgentStop
 from quorate.node.sentinel.drills import DrillRunner, addresses_of_others
 from quorate.node.sentinel.fabric_routes import FabricRoutes
 from quorate.node.sentinel.freezer import Freezer
-from quorate.node.sentinel.hand_over import EndOfNode, HandOver, Settings
+from quorate.node.sentinel.hand_over import HandOver, Settings, ShutdownState
 from quorate.node.sentinel.heartbeat_sockets import AddressAnnouncer, HeartbeatSockets
 from quorate.node.sentinel.holdings import HandleRegistry, boot_id
 from quorate.node.sentinel.holdings_server import HandlesServer
@@ -42,7 +42,7 @@ from quorate.node.sentinel.loop import Output, Send, SentinelLoop
 from quorate.node.sentinel.next_program import CONTINUE, TRY, NextProgram, take_over, try_state
 from quorate.node.sentinel.node_processes import NodeProcesses
 from quorate.node.sentinel.path_reports import PathReporter
-from quorate.node.sentinel.processes import ENDING_SIGNALS
+from quorate.node.sentinel.processes import STOP_SIGNALS
 from quorate.node.sentinel.service_connection import DaemonConnection
 from quorate.node.sentinel.watchdog import WatchdogFeeder
 from quorate.runtime.clock import boot_time_s
@@ -51,10 +51,10 @@ from quorate.wire import seen_logs
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.lease_page import LeaseWriter, incarnation_hash
 
-ENDS_RESOURCES: Final = "killing all programs and removing all addresses"
+TERMINATE_LOG_PREFIX: Final = "killing all programs and removing all addresses"
 """The prefix of the log line about terminating all resources. The lab counts these lines."""
 STOPPING: Final = "the node is stopping"
-CHILD_END_LIMIT_S: Final = 5.0
+CHILD_STOP_TIMEOUT_S: Final = 5.0
 """Seconds between SIGTERM and SIGKILL for a child. A hung child must not keep the node from stopping."""
 CHECK_INTERVAL_S: Final = 0.04
 """Seconds between two checks of processes, paths and routes. A lost network is only noticed after several heartbeats.
@@ -100,7 +100,7 @@ class Sentinel:
             HandleRegistry(file_paths.handles, boot, agents),
             self._selector,
             lambda: self.loop.lease.goes_on(boot_time_s()),
-            self._all_ended,
+            self._on_all_terminated,
             lambda process: self._processes.host_of(process),  # noqa: PLW0108 - created below
         )
         self._watchdog = WatchdogFeeder(
@@ -205,10 +205,10 @@ class Sentinel:
         signal.set_wakeup_fd(writer.fileno())
         self._wakeup = (reader, writer)
         self._selector.register(reader, selectors.EVENT_READ, self._signalled)
-        for number in ENDING_SIGNALS:
+        for number in STOP_SIGNALS:
             signal.signal(number, lambda *_: None)
         signal.signal(signal.SIGPIPE, signal.SIG_IGN)
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, ENDING_SIGNALS)  # they were blocked for the re-exec
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)  # they were blocked for the re-exec
         now = boot_time_s()
         if previous is not None:
             self._resume(previous, now)
@@ -226,7 +226,7 @@ class Sentinel:
         self.exit_status, self._archive_suffix = previous.end.exit_status, previous.end.archive_suffix
         self._stop_limit_at = previous.end.limit_at
         if previous.end.begun:
-            self._end_node()
+            self._stop_node()
         log("the sentinel has replaced its program; no lease has expired")
 
     def _state(self) -> HandOver | None:
@@ -247,7 +247,7 @@ class Sentinel:
             hosts=hosts,
             lock=self._lock,
             routes=dict(self._fabric.choice.chosen),
-            end=EndOfNode(self._stop_limit_at, self._stopping, self.exit_status, self._archive_suffix),
+            end=ShutdownState(self._stop_limit_at, self._stopping, self.exit_status, self._archive_suffix),
         )
 
     # ---------------------------------------------------------------- the loop
@@ -279,7 +279,7 @@ class Sentinel:
         if now >= min(due[1:]) or self._needs_check(now):
             self._checked_at = now
             self._check(now)
-        may_still_end = self._handles_server.is_ending and bool(self._kill_at)
+        may_still_end = self._handles_server.is_terminating and bool(self._kill_at)
         self.done = self._stopping and not self._processes.children.running() and not may_still_end
 
     def _needs_check(self, now: float) -> bool:
@@ -310,7 +310,7 @@ class Sentinel:
                 "the daemon did not stop in time; the sentinel kills all programs and removes all addresses of this "
                 "node"
             )
-            self._end_node()
+            self._stop_node()
         if self._kill_at and now >= self._kill_at:
             self._kill_at = 0.0
             for name in self._processes.children.running():
@@ -328,8 +328,8 @@ class Sentinel:
                     self._network.send(node, network, frame)
                 case Report():
                     self._daemon_connection.send(output)
-                case EndAll(incarnation=incarnation, reason=reason):
-                    self._end_all(incarnation, reason)
+                case StopAll(incarnation=incarnation, reason=reason):
+                    self._terminate_all(incarnation, reason)
                 case Suspend() | KeepOnly() | Resume():
                     self._use_freezer(output)
                 case LeaseMoved(incarnation=incarnation, until=until, ending_s=ending_s):
@@ -339,7 +339,7 @@ class Sentinel:
                         incarnation_hash(incarnation),
                         until,
                         freezing_s=FREEZING_FRACTION * ending_s if self._freezer else 0.0,
-                        end_limit_s=ENDING_FRACTION * ending_s,
+                        stop_timeout_s=ENDING_FRACTION * ending_s,
                     )
                     self._address_guard.renew(until)
                     self._watchdog.arm()  # a node gets its first lease right after its admission
@@ -431,12 +431,12 @@ class Sentinel:
                 others = addresses_of_others(self.node, self._network.addresses, self._fabric_addresses)
                 self._drills.carry_out(message, others, now)
             case channel.EndProcess(name=name):
-                self._processes.children.end(name)
+                self._processes.children.stop(name)
             case channel.ServiceEnds(stop_node=stop_node, archive_state=suffix, restart=restart):
                 self._archive_suffix = suffix or self._archive_suffix
                 self.exit_status = RESTART_STATUS if restart else 0
                 if stop_node:
-                    self._end_node()
+                    self._stop_node()
                 else:
                     self.loop.stopping(now)
             case _:
@@ -475,20 +475,20 @@ class Sentinel:
                 case None:
                     self._freezer.check(boot_time_s())
         except OSError as problem:
-            self.loop.end(f"{EXPIRED}, and {problem}", boot_time_s())
+            self.loop.terminate(f"{EXPIRED}, and {problem}", boot_time_s())
 
-    def _end_all(self, incarnation: str, reason: str) -> None:
-        log(f"{ENDS_RESOURCES} of incarnation {incarnation}: {reason}")
+    def _terminate_all(self, incarnation: str, reason: str) -> None:
+        log(f"{TERMINATE_LOG_PREFIX} of incarnation {incarnation}: {reason}")
         self._lease_page.write(
-            incarnation_hash(incarnation), 0.0, end_limit_s=ENDING_FRACTION * self.loop.lease.ending_s
+            incarnation_hash(incarnation), 0.0, stop_timeout_s=ENDING_FRACTION * self.loop.lease.ending_s
         )
         self._address_guard.revoke()
         if self._freezer is not None:
             self._freezer.kill_all()
-        self._handles_server.end_all(incarnation, self._processes.children)
+        self._handles_server.terminate_all(incarnation, self._processes.children)
 
-    def _all_ended(self, incarnation: str) -> None:
-        self.loop.all_ended(incarnation, boot_time_s())
+    def _on_all_terminated(self, incarnation: str) -> None:
+        self.loop.on_all_terminated(incarnation, boot_time_s())
         self._carry_out()
 
     # ---------------------------------------------------------------- stopping
@@ -497,23 +497,23 @@ class Sentinel:
         if not {signal.SIGTERM, signal.SIGINT} & set(self._wakeup[0].recv(64)):
             return
         if self._stop_limit_at or not self._daemon_connection.connected:
-            self._end_node()
+            self._stop_node()
         else:
             if self.loop.lease.suspension is not None:  # frozen groups cannot stop gracefully
-                self.loop.end(STOPPING, boot_time_s())
+                self.loop.terminate(STOPPING, boot_time_s())
             self._stop_limit_at = boot_time_s() + float(cast("float", self._options.get("shutdown_limit_s", 60.0)))
             self._limit_suspension()
             self._daemon_connection.send(channel.StopNode())
 
-    def _end_node(self) -> None:
+    def _stop_node(self) -> None:
         """Stop all processes of the node: first the resources' programs, then the hosts, the daemon and etcd."""
         self._stopping = True
         self._stop_limit_at = 0.0
-        self._kill_at = boot_time_s() + CHILD_END_LIMIT_S
-        self.loop.end(STOPPING, boot_time_s())
+        self._kill_at = boot_time_s() + CHILD_STOP_TIMEOUT_S
+        self.loop.terminate(STOPPING, boot_time_s())
         self._carry_out()
         for name in list(self._processes.children.table):
-            self._processes.children.end(name)
+            self._processes.children.stop(name)
 
     def close(self) -> None:
         """Clean up before the sentinel exits.
@@ -565,7 +565,7 @@ def main() -> int:
         # Take the lock before any file is read or changed: a second sentinel would terminate the first one's programs
         # and addresses. Wait for a previous sentinel that is still exiting, because a stop is reported as finished as
         # soon as the daemon has exited.
-        lock = previous.lock if previous else lock_for_process(file_paths.sentinel_lock, 2 * CHILD_END_LIMIT_S)
+        lock = previous.lock if previous else lock_for_process(file_paths.sentinel_lock, 2 * CHILD_STOP_TIMEOUT_S)
         if lock is None:
             log("this node already runs; nothing was changed")
             return 1

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
-from quorate.core.group_run import BringOnline, Command, End, Respecify, TakeOffline
+from quorate.core.group_run import BringOnline, Command, ForceOffline, Respecify, TakeOffline
 from quorate.core.membership.versions import newer_properties
 from quorate.core.replication.replica import Promotion
 from quorate.model.base import LocalValue, replace
@@ -209,7 +209,7 @@ class HostConnection:
                 target = self._node_name(to) if to else ""
                 reason_of_host = _REASONS.get(reason, channel.OfflineReason.REQUEST)
                 self._write(channel.Offline(resource, token, reason_of_host, target))
-            case End(resource=resource, token=token):
+            case ForceOffline(resource=resource, token=token):
                 self._write(channel.Terminate(resource, token))
 
     @property

@@ -20,7 +20,7 @@ from contextvars import Context
 from functools import partial
 from pathlib import Path
 
-from quorate.core.group_run import BringOnline, Command, End, Respecify, TakeOffline
+from quorate.core.group_run import BringOnline, Command, ForceOffline, Respecify, TakeOffline
 from quorate.core.program_locks import ProgramLocks
 from quorate.core.replication.adoption import Adopt
 from quorate.core.replication.durability import InForce, UseSetting
@@ -152,7 +152,7 @@ class HostConnections:
             case Respecify(spec=spec):
                 for connection in self._connections_with(spec.id):
                     connection.send(command)
-            case TakeOffline(resource=resource) | End(resource=resource):
+            case TakeOffline(resource=resource) | ForceOffline(resource=resource):
                 known = self._decisions.view.resources.get(resource)
                 for connection in self._connections_with(resource):
                     if known is not None and resource in connection.running:
@@ -274,7 +274,7 @@ class HostConnections:
         spec = known.record if known is not None else None
         return await self.connection(host_of(spec) if spec else SHARED).search(resource, spec, may_stop=may_stop)
 
-    def end_unused_hosts(self) -> None:
+    def stop_unused_hosts(self) -> None:
         """Stop each dedicated host whose resource was deleted or no longer needs it."""
         if len(self._connections) == 1:
             return
@@ -351,7 +351,7 @@ class HostConnections:
             self._decisions.host_state(group, resource, state, detail, flags)
             self._decide_soon(resource)
         if state in STOPPED_STATES:
-            self.end_unused_hosts()
+            self.stop_unused_hosts()
 
     def _decide_soon(self, resource: str) -> None:
         """Schedule one decision for all reports that have arrived.
@@ -429,7 +429,7 @@ class HostConnections:
         self._changed()
         self._take_waiting_inventories()
         if not current:
-            self.end_unused_hosts()
+            self.stop_unused_hosts()
 
     def _take_waiting_inventories(self) -> None:
         if self._waiting_replicas and not self._previous_hosts_missing():

@@ -45,7 +45,7 @@ class OwnEviction:
         """Check if this node is evicted or its cluster is being destroyed, and take the next step."""
         context = self._context
         if self.unlisted:
-            self._end_unlisted_node()
+            self._handle_unlisted()
         elif destroyed_suffix(self._context) and not self._shutdown.under_way:
             name = context.saved_cluster.cluster.name
             log.warning(
@@ -67,7 +67,7 @@ class OwnEviction:
                 "own eviction", detail="the cluster has not removed this node yet; it stops, and is removed without it"
             )
 
-    def _end_unlisted_node(self) -> None:
+    def _handle_unlisted(self) -> None:
         context = self._context
         eviction = context.view.evicted.get(context.node)
         if eviction is not None:
@@ -101,4 +101,4 @@ class OwnEviction:
             remedy="the state directory of this machine was renamed and kept; to let the machine join again: quorate "
             "token create on a node of the cluster, then quorate node join here",
         )
-        self._run_loop.end(stop_node=True, archive_state=f"node-{record.node}")
+        self._run_loop.exit(stop_node=True, archive_state=f"node-{record.node}")

@@ -65,7 +65,7 @@ class Reactions(LocalValue):
         self.own_eviction.check()
         if not self.own_eviction.unlisted:
             if batch is None or any(change.key.startswith(keys.SPEC_RESOURCE) for change in batch.changes):
-                self.hosts.end_unused_hosts()
+                self.hosts.stop_unused_hosts()
             if batch is None or any(_affects_nodes(change.key) for change in batch.changes):
                 self.intervals.check()
                 self.peers.announce()

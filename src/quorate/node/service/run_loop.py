@@ -36,7 +36,7 @@ from quorate.wire import sentinel_channel as channel
 
 
 class RunLoop:
-    """Runs the daemon's decisions step by step. Only `end` may be called before `start`."""
+    """Runs the daemon's decisions step by step. Only `exit` may be called before `start`."""
 
     def __init__(self, context: NodeContext, decisions: DaemonDecisions, decision_log: DecisionLog) -> None:
         self._context = context
@@ -88,7 +88,7 @@ class RunLoop:
         for task in self._requests:
             task.cancel()
 
-    def end(self, *, stop_node: bool, archive_state: str = "", restart: bool = False) -> None:
+    def exit(self, *, stop_node: bool, archive_state: str = "", restart: bool = False) -> None:
         """Exit the daemon. With `stop_node`, the sentinel exits too, because the node has left the cluster.
 
         With `archive_state`, the sentinel archives the state directory with this suffix, because the machine is no
@@ -148,7 +148,7 @@ class RunLoop:
         if is_replaced and not self._restarts:
             log.retry("replication", detail="quorum was forced on another node; a new daemon reads its data")
             self._restarts = True
-            self.spawn(self._end_when_saved())
+            self.spawn(self._exit_when_saved())
         self._stepping, self._stepped_at = True, boot_time_s()
         try:
             self._decisions.step(self._stepped_at)
@@ -186,7 +186,7 @@ class RunLoop:
             self._context.wake_waiting_tasks()
         self._set_timer()
 
-    async def _end_when_saved(self) -> None:
+    async def _exit_when_saved(self) -> None:
         with contextlib.suppress(TimeoutError):  # the next daemon hears the same heartbeats
             async with asyncio.timeout(self._context.timings.hang_limit_s):
                 await self._context.saved_cluster_file.settled()

@@ -91,7 +91,7 @@ class Shutdown:
             async with asyncio.timeout(STORE_TIMEOUT_S):
                 await context.saved_cluster_file.settled()
         restart = context.view.node_intent(context.node).restarting
-        self._run_loop.end(stop_node=True, archive_state=destroyed_suffix(context), restart=restart)
+        self._run_loop.exit(stop_node=True, archive_state=destroyed_suffix(context), restart=restart)
 
     async def _wait_until_vote_removed(self) -> None:
         """Wait until this node's vote is removed, if the other nodes could not continue otherwise."""

@@ -233,13 +233,13 @@ def _journal(unit: str, maximum: int, period: str) -> list[tuple[int, str]]:
 
 def _output(argv: tuple[str, ...]) -> str:
     try:
-        ended = ChildProgram(argv, timeout_s=PROGRAM_TIMEOUT_S, max_bytes=PROGRAM_LIMIT_BYTES).run_blocking()
+        result = ChildProgram(argv, timeout_s=PROGRAM_TIMEOUT_S, max_bytes=PROGRAM_LIMIT_BYTES).run_blocking()
     except OSError as problem:
         return f"{argv[0]}: {problem}\n"
-    if ended.status is None:
-        whole_lines = ended.output[: ended.output.rfind(b"\n") + 1]
-        return f"{whole_lines.decode(errors='replace')}{argv[0]} {ended.summary}\n"
-    return (ended.output + ended.errors).decode(errors="replace")
+    if result.status is None:
+        whole_lines = result.output[: result.output.rfind(b"\n") + 1]
+        return f"{whole_lines.decode(errors='replace')}{argv[0]} {result.summary}\n"
+    return (result.output + result.errors).decode(errors="replace")
 
 
 def _content(path: Path) -> str:

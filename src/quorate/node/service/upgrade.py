@@ -173,12 +173,12 @@ async def _run(python: str, timeout_s: float, module: str, *arguments: str) -> b
     """Run a module of another release and return its output. Raises Refusal with the last line of its stderr."""
     command = (python, *python_module(module, *arguments)[1:])
     try:
-        ended = await ChildProgram(command, timeout_s=timeout_s, environment=quorate_environment()).run()
+        result = await ChildProgram(command, timeout_s=timeout_s, environment=quorate_environment()).run()
     except OSError as problem:
         raise Refusal(f"the next release cannot be tried: {problem}") from problem
-    if ended.status is None:
-        raise Refusal(f"{module} {ended.summary}")
-    if ended.status:
-        lines = ended.errors.decode(errors="replace").strip().splitlines()
-        raise Refusal(f"the next release does not start: {lines[-1] if lines else f'status {ended.status}'}")
-    return ended.output
+    if result.status is None:
+        raise Refusal(f"{module} {result.summary}")
+    if result.status:
+        lines = result.errors.decode(errors="replace").strip().splitlines()
+        raise Refusal(f"the next release does not start: {lines[-1] if lines else f'status {result.status}'}")
+    return result.output

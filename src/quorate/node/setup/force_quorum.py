@@ -58,7 +58,7 @@ from quorate.node.setup.force_quorum_plan import Plan
 from quorate.node.store_client import PrefixedStore, tls_context
 from quorate.ports.light_witness import WitnessLost
 from quorate.ports.store import StoreError
-from quorate.runtime.child_programs import end_owned, start_owned
+from quorate.runtime.child_programs import start_owned, stop_owned
 from quorate.runtime.process_setup import etcd_environment, use_for_object_stores
 from quorate.runtime.proxy import Proxy
 from quorate.runtime.threads import in_thread
@@ -71,7 +71,7 @@ LISTED_TIMEOUT_S: Final = 5.0
 This can time out, because a voter may have been removed from etcd without a change of its record."""
 REMOVAL_TIMEOUT_S: Final = 60.0
 """The timeout for removing all lost voters. etcd removes a member only after all voters have been connected for 5 s."""
-END_LIMIT_S: Final = 5.0
+STOP_TIMEOUT_S: Final = 5.0
 PAUSE_S: Final = 0.2
 
 Say = Callable[[str], None]
@@ -187,7 +187,7 @@ class _Running(MutableState):
 
     async def aclose(self) -> None:
         """Stop all members."""
-        await asyncio.gather(*(end_owned(process, END_LIMIT_S) for process in self.processes))
+        await asyncio.gather(*(stop_owned(process, STOP_TIMEOUT_S) for process in self.processes))
 
     def ended(self) -> tuple[str, str] | None:
         """Return the name and last log line of a member that has exited early, or None if all are running."""

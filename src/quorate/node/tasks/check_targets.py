@@ -100,16 +100,16 @@ def _command_problem(arguments: tuple[str, ...], user: str, timeout_s: float) ->
         return f"this node has no user {user}"
     if account.pw_uid == 0 and (reason := command_problem(arguments)):
         return f"it must not run as root, because {reason}; {RUN_REMEDY}"
-    ended = ChildProgram(
+    result = ChildProgram(
         arguments,
         timeout_s=timeout_s,
         max_bytes=MAX_CHARACTERS,
-        keeps_end=True,
+        keep_tail=True,
         errors="in output",
         environment=fixed_environment(account),
         directory="/",
         user=account,
         must_die=True,
     ).run_blocking()
-    last = ended.output.decode(errors="replace").strip().rpartition("\n")[2]
-    return "" if ended.status == 0 else f"it {ended.summary}" + (f": {last}" if last else "")
+    last = result.output.decode(errors="replace").strip().rpartition("\n")[2]
+    return "" if result.status == 0 else f"it {result.summary}" + (f": {last}" if last else "")

@@ -13,11 +13,11 @@ from typing import Final
 from quorate.control.local_time import decision_time_at
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.drills import (
-    Ending,
+    DrillOutcome,
     active_drill,
     drained,
+    drill_outcome,
     drill_violations,
-    ending_of,
     resumed,
     scheduled_node,
     with_result,
@@ -73,7 +73,7 @@ class DrillTask:
                 await self._schedule(wall_s)
         elif drill.state == "starting":
             await self._begin(drill, wall_s)
-        elif (ending := ending_of(self._view, drill, self._recorder.ended, wall_s)) is not None:
+        elif (ending := drill_outcome(self._view, drill, self._recorder.ended, wall_s)) is not None:
             await self._end(drill, ending, wall_s)
 
     async def _carry_out(self, drill: Drill) -> None:
@@ -95,7 +95,7 @@ class DrillTask:
         known = self._view.drills[drill.id]
         why = "somebody stopped it" if drill.stop else await self._violations(drill, wall_s)
         if why:
-            refused = with_result(self._view, drill, Ending("refused", why), (), wall_s)
+            refused = with_result(self._view, drill, DrillOutcome("refused", why), (), wall_s)
             await self._write(known, refused)
             return
         member = self._view.authority.members.get(drill.node)
@@ -106,7 +106,7 @@ class DrillTask:
         if await self._write(known, begun, intent):
             log.info("drill", detail=f"drill {drill.id} begins: {drill.kind}")
 
-    async def _end(self, drill: Drill, ending: Ending, wall_s: float) -> None:
+    async def _end(self, drill: Drill, ending: DrillOutcome, wall_s: float) -> None:
         ended = with_result(self._view, drill, ending, self._recorder.ended, wall_s)
         intent = resumed(self._view.node_intent(drill.node), drill)
         if await self._write(self._view.drills[drill.id], ended, intent):

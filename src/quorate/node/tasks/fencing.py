@@ -45,7 +45,7 @@ from quorate.runtime.threads import in_thread
 
 RETRY_S: Final = 30.0
 """Seconds between attempts to fence a node that is already down, if groups wait for the proof that it is off."""
-ENDING_GRACE_S: Final = 25.0
+SELF_FENCE_GRACE_S: Final = 25.0
 """How long a node that is still heard may finish stopping its resources before it is fenced.
 
 Most OCF agents declare a `stop` timeout of 20 s. Groups that need only the proof `lease` do not wait for this."""
@@ -97,10 +97,10 @@ class FencingTask:
             and target.node not in self._context.membership.awaited
             and now - since >= wait_before_fencing_s(self._view, target, self._context.timings)
             and not self._runs_again(target)
-            and (now - since >= ENDING_GRACE_S or not self._ends_by_itself(target))
+            and (now - since >= SELF_FENCE_GRACE_S or not self._is_self_fencing(target))
         )
 
-    def _ends_by_itself(self, target: Target) -> bool:
+    def _is_self_fencing(self, target: Target) -> bool:
         """Return True if the node's heartbeats say that it is stopping its resources."""
         peer = (target.node, target.incarnation)
         return any(one.peer == peer and not (one.up or one.silent) for one in self._context.heard())

@@ -9,7 +9,7 @@ from typing import Final, TypeVar
 
 from quorate.model.base import Damaged, Value, decode
 from quorate.node.validation.dialogue import LINE_LIMIT_BYTES
-from quorate.runtime.child_programs import end_owned, start_owned
+from quorate.runtime.child_programs import start_owned, stop_owned
 from quorate.runtime.process_setup import callers_environment
 
 V = TypeVar("V", bound=Value)
@@ -70,7 +70,7 @@ class Conversation:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(1.0):
                     await self._process.wait()
-            await end_owned(self._process, 0)
+            await stop_owned(self._process, 0)
 
     async def _last_error(self) -> str:
         errors = self._process.stderr if self._process is not None else None

@@ -68,7 +68,7 @@ from quorate.node.store_client import tls_context
 from quorate.node.witness.files import WitnessDirectory, witness_directories, witness_root
 from quorate.node.witness.member_age import WitnessMemberAge
 from quorate.node.witness.routes import WitnessRoutes
-from quorate.runtime.child_programs import end_owned, start_owned
+from quorate.runtime.child_programs import start_owned, stop_owned
 from quorate.runtime.process_setup import etcd_environment, raise_priority
 from quorate.runtime.tasks import first_of, start_supervised, start_task
 from quorate.runtime.threads import in_thread
@@ -79,7 +79,7 @@ CHECK_INTERVAL_S: Final = 1.0
 After a member has exited, the status server runs for the same time."""
 NODES_S: Final = 10.0
 """Seconds between refreshes of the nodes' addresses."""
-END_LIMIT_S: Final = 5.0
+STOP_TIMEOUT_S: Final = 5.0
 """Seconds between SIGTERM and SIGKILL for a member."""
 LOCK_TIMEOUT_S: Final = 2.0
 QUERY_INTERVAL_S: Final = 0.2
@@ -254,7 +254,7 @@ class WitnessedCluster:
         try:
             status = await process.wait()
         finally:
-            await end_owned(process, END_LIMIT_S)
+            await stop_owned(process, STOP_TIMEOUT_S)
         self._log_once(f"etcd member {member:x} has exited with status {status}: see {self._directory.log}")
         # A removed member exits immediately. If the disk predates its successor, only the nodes can add a new member.
         forgotten = forgotten_members(self._own_members(await self._listed(peers)), self._directory.created_members())
@@ -320,7 +320,7 @@ class WitnessedCluster:
                 await stop_listening(server)
                 for writer in answering:
                     abort(writer)  # the server forgets its open connections when it closes
-                await unidentified.end_all()
+                await unidentified.close_all()
 
     def _node_addresses(self) -> set[str]:
         return {address for node in self._record.nodes for address in (node.fabric_address, *node.addresses.values())}
@@ -389,17 +389,17 @@ async def serve(file_paths: FilePaths, etcd: str = "") -> int:
     if lock_for_process(root / "lock", LOCK_TIMEOUT_S) is None:
         log(f"another witness process already uses {root}", "witness")
         return 1
-    ending = asyncio.Event()
+    stopping = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
-        asyncio.get_running_loop().add_signal_handler(number, ending.set)
+        asyncio.get_running_loop().add_signal_handler(number, stopping.set)
     running: dict[str, asyncio.Task[None]] = {}
     log("the witness host is running; to add a cluster: quorate witness join - --address ADDRESS", "witness")
     try:
-        while not ending.is_set():
+        while not stopping.is_set():
             _update_tasks(file_paths, etcd, running)
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(CHECK_INTERVAL_S):
-                    await ending.wait()
+                    await stopping.wait()
     finally:
         for task in running.values():
             task.cancel()

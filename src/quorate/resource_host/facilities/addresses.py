@@ -139,7 +139,7 @@ class HostedAddresses(Addresses):
         _cancel(self._announcements, address)
         await self._release(address)
 
-    async def end_all(self) -> None:
+    async def remove_all(self) -> None:
         """Remove every address of the resource. Raises OSError if the kernel cannot remove an address."""
         for address in {*self._registered, *self._watches}:
             await self.remove(address)

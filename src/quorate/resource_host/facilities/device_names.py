@@ -41,13 +41,13 @@ async def find_device(name: str) -> str:
 async def _devices_with(tag: str) -> list[str]:
     """Return the devices with this UUID or label, except those that are components of another device."""
     command = ("blkid", "--cache-file", os.devnull, "--output", "device", "--match-token", tag)
-    ended = await ChildProgram(command, timeout_s=SEARCH_TIMEOUT_S).run()
-    if ended.status is None:
+    result = await ChildProgram(command, timeout_s=SEARCH_TIMEOUT_S).run()
+    if result.status is None:
         message = "a disk of this node does not respond to the search. A name below /dev/disk/by-id needs no search"
         raise OSError(errno.EIO, message)
-    if ended.status not in {0, _NOT_FOUND}:
-        raise OSError(errno.EIO, f"blkid {ended.summary}")
-    return sorted(device for device in os.fsdecode(ended.output).splitlines() if not _is_part(device))
+    if result.status not in {0, _NOT_FOUND}:
+        raise OSError(errno.EIO, f"blkid {result.summary}")
+    return sorted(device for device in os.fsdecode(result.output).splitlines() if not _is_part(device))
 
 
 def _is_part(device: str) -> bool:

@@ -114,7 +114,7 @@ class HostedMounts(Mounts):
 
     @override
     async def watch_disk(self, device: str, timeout_ms: int, on_hang: Callable[[str], None]) -> None:
-        await self._end_watch()
+        await self._stop_monitor()
         if timeout_ms:
             self._watch = DiskWatch(file_systems.real_path(device), timeout_ms / 1000, self._outages, on_hang)
 
@@ -122,7 +122,7 @@ class HostedMounts(Mounts):
     def disk_hang(self) -> str:
         return self._watch.hang if self._watch is not None else ""
 
-    async def _end_watch(self) -> None:
+    async def _stop_monitor(self) -> None:
         watch, self._watch = self._watch, None
         if watch is not None:
             await watch.stop()
@@ -194,7 +194,7 @@ class HostedMounts(Mounts):
         for signal_number, timeout_s in ((signal.SIGTERM, grace_ms / 1000), (signal.SIGKILL, KILL_TIMEOUT_S)):
             if await self._unmount(path):
                 break
-            await self._end_holders(path, signal_number, timeout_s)
+            await self._signal_holders(path, signal_number, timeout_s)
         else:
             if not await self._unmount(path):
                 await self._shut_down(path, write_everything=True)
@@ -220,9 +220,9 @@ class HostedMounts(Mounts):
     async def _cut(self, path: str) -> None:
         if self._mounts(path):
             # Kill first: a write during the shutdown could be reported as successful although its data are lost.
-            await self._end_holders(path, signal.SIGKILL, 0.0)
+            await self._signal_holders(path, signal.SIGKILL, 0.0)
             await self._shut_down(path, write_everything=False)
-            await self._end_holders(path, signal.SIGKILL, KILL_TIMEOUT_S)
+            await self._signal_holders(path, signal.SIGKILL, KILL_TIMEOUT_S)
         await self._wait_until_released(path, by_force=is_network_source(path))
 
     @override
@@ -234,15 +234,15 @@ class HostedMounts(Mounts):
     @override
     async def end_replicated_disk(self, minor: int) -> None:
         try:
-            await in_thread(replicated_disks.end_now, minor)
+            await in_thread(replicated_disks.take_down, minor)
         except OSError as problem:
             raise MountFailed(problem.strerror or str(problem)) from problem
-        await self._end_watch()
+        await self._stop_monitor()
         if minor in self._replicated_disks:
             self._replicated_disks.remove(minor)
             await self._handles.release(self._resource_id, ReplicatedDiskHandle(minor))
 
-    async def end_all(self) -> None:
+    async def cut_all(self) -> None:
         """Forcibly unmount all of the resource's file systems, and take its DRBD devices down. Raises OSError."""
         try:
             for path in list(self._held):
@@ -282,7 +282,7 @@ class HostedMounts(Mounts):
             self._log(words)
         return not self._mounts(path)
 
-    async def _end_holders(self, path: str, signal_number: signal.Signals, timeout_s: float) -> None:
+    async def _signal_holders(self, path: str, signal_number: signal.Signals, timeout_s: float) -> None:
         """Signal the processes that use the file system, and wait up to `timeout_s` for them to exit."""
         deadline_s = asyncio.get_running_loop().time() + timeout_s
         named = False
@@ -335,7 +335,7 @@ class HostedMounts(Mounts):
         await self._forget(path)
 
     async def _forget(self, path: str) -> None:
-        await self._end_watch()
+        await self._stop_monitor()
         handle = self._held.pop(path, None)
         if handle is not None:
             await self._handles.release(self._resource_id, handle)
@@ -458,15 +458,17 @@ async def _mount_by_detour(directory: int, files: tuple[int, ...], *args: str) -
 
 async def _run(*argv: str, descriptors: tuple[int, ...] = ()) -> str:
     """Run a program that inherits `descriptors`. Return "" on success, or else its output."""
-    ended = await ChildProgram(
+    result = await ChildProgram(
         argv,
         timeout_s=PROGRAM_TIMEOUT_S,
-        keeps_end=True,
+        keep_tail=True,
         errors="in output",
         descriptors=descriptors,
         leaves_children=True,
         must_die=True,  # otherwise the mount could appear after the resource has stopped
     ).run()
-    if ended.status is None:
-        return f"{argv[0]} {ended.summary}"
-    return " ".join(ended.output.decode(errors="replace").split()) or f"status {ended.status}" if ended.status else ""
+    if result.status is None:
+        return f"{argv[0]} {result.summary}"
+    return (
+        " ".join(result.output.decode(errors="replace").split()) or f"status {result.status}" if result.status else ""
+    )

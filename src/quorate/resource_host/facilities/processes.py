@@ -117,9 +117,9 @@ class HostedHeldProcess(HeldProcess):
         self._handle = handle
         self._on_end = on_end
         self._ended = asyncio.Event()
-        asyncio.get_running_loop().add_reader(handle, self._end)
+        asyncio.get_running_loop().add_reader(handle, self._on_exit)
 
-    def _end(self) -> None:
+    def _on_exit(self) -> None:
         asyncio.get_running_loop().remove_reader(self._handle)
         os.close(self._handle)
         self._ended.set()
@@ -194,7 +194,7 @@ class HostedProcesses(Processes):
             self._release(registration)
             on_end(_program_end(end, limits))
 
-        process.on_end(ended)
+        process.on_exit(ended)
         return HostedProgram(process, limits)
 
     @override
@@ -300,7 +300,7 @@ class HostedProcesses(Processes):
             secrets=self._secrets(),
         )
 
-    async def end_all(self) -> None:
+    async def kill_all(self) -> None:
         """Kill every process of the resource, and wait until all have exited."""
         await asyncio.gather(*(running.kill() for running in list(self._running)))
 

@@ -99,7 +99,7 @@ class HostedUnits(Units):
         except (OSError, SystemdFailed) as problem:
             status = await self._status(unit)
             await self.kill(unit)
-            why = _ending(status) if status.result != "success" else str(problem)
+            why = _exit_reason(status) if status.result != "success" else str(problem)
             raise UnitFailed(f"systemd cannot start {unit}: {why}{await _journal_tail(unit, began_s)}") from problem
         status = await self._status(unit)
         if not status.runs or status.cgroup != handle.control_group:
@@ -153,7 +153,7 @@ class HostedUnits(Units):
             del self._held[unit], self._members[unit]
             await self._handles.release(self._resource_id, handle)
 
-    async def end_all(self) -> None:
+    async def kill_all(self) -> None:
         """Kill every unit of the resource. Raises OSError."""
         for unit in list(self._held):
             try:
@@ -189,9 +189,9 @@ class HostedUnits(Units):
                         clean_up.reschedule(None)
                     elif clean_up.when() is None:
                         clean_up.reschedule(asyncio.get_running_loop().time() + CLEAN_UP_TIMEOUT_S)
-                    await _end_of_any([status.main_pid] if status.main_pid else _processes_of(status))
+                    await _wait_for_any_exit([status.main_pid] if status.main_pid else _processes_of(status))
                     status = await self._settled(unit, status)
-        on_end(f"{unit} has stopped: {_ending(status)}")
+        on_end(f"{unit} has stopped: {_exit_reason(status)}")
 
     async def _settled(self, unit: str, before: UnitStatus) -> UnitStatus:
         """Return the status of a unit once systemd has noticed that one of its processes has exited."""
@@ -210,7 +210,7 @@ async def _journal_tail(unit: str, since_s: float) -> str:
     """Return the unit's last journal lines since a wall-clock time, as a suffix for an error message."""
     argv = ("journalctl", f"_SYSTEMD_UNIT={unit}", f"--since=@{since_s:.6f}", "--lines=2", "--output=cat", "--quiet")
     with contextlib.suppress(OSError):
-        ended = await ChildProgram(argv, timeout_s=JOURNAL_TIMEOUT_S, max_bytes=400, keeps_end=True).run()
+        ended = await ChildProgram(argv, timeout_s=JOURNAL_TIMEOUT_S, max_bytes=400, keep_tail=True).run()
         if lines := ended.output.decode(errors="replace").splitlines():
             return f"; it printed: {' / '.join(lines)}"
     return ""
@@ -238,7 +238,7 @@ def _has_left(status: UnitStatus) -> bool:
 
 def _why_not_active(unit: str, status: UnitStatus) -> str:
     if status.result != "success":
-        return f"{unit} has failed at its start: {_ending(status)}; see journalctl -u {unit}"
+        return f"{unit} has failed at its start: {_exit_reason(status)}; see journalctl -u {unit}"
     # systemd immediately unloads an inactive unit, and with it the result of its conditions.
     return (
         f"{unit} is not active after its start: a condition of the unit is not met, or its program has exited or has "
@@ -246,7 +246,7 @@ def _why_not_active(unit: str, status: UnitStatus) -> str:
     )
 
 
-def _ending(status: UnitStatus) -> str:
+def _exit_reason(status: UnitStatus) -> str:
     if status.result == "success":
         words = "its program has finished, or somebody has stopped it outside of the cluster"
     else:
@@ -254,7 +254,7 @@ def _ending(status: UnitStatus) -> str:
     return f"{words} ({status.text})" if status.text else words
 
 
-async def _end_of_any(pids: list[int]) -> None:
+async def _wait_for_any_exit(pids: list[int]) -> None:
     """Wait until one of these processes has exited. Return immediately if one already has, or if there are none."""
     loop, ended = asyncio.get_running_loop(), asyncio.Event()
     handles: list[int] = []

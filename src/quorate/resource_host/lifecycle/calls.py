@@ -17,14 +17,14 @@ from quorate.runtime.clock import running_time_s
 class RunningCall(LocalValue):
     """A running call into a resource type, with its start time and deadline.
 
-    `ends_by_s` is None for a pending call, which may continue as long as it reports progress.
+    `deadline_s` is None for a pending call, which may continue as long as it reports progress.
     """
 
     resource_id: str
     call: str
     since_s: float
     timeout_s: float
-    ends_by_s: float | None
+    deadline_s: float | None
     last_report: tuple[str, int] | None = None
 
 
@@ -54,20 +54,20 @@ class CallTable:
         """Give a resource's pending calls a deadline, because they were canceled."""
         now_s = running_time_s()
         for number, call in list(self._calls.items()):
-            if call.resource_id == resource_id and call.ends_by_s is None:
-                self._calls[number] = replace(call, ends_by_s=now_s + call.timeout_s)
+            if call.resource_id == resource_id and call.deadline_s is None:
+                self._calls[number] = replace(call, deadline_s=now_s + call.timeout_s)
 
     def renew(self, resource_id: str, report: tuple[str, int]) -> None:
         """Reset the deadlines of a resource's calls, unless the progress report repeats the last one."""
         now_s = running_time_s()
         for number, call in list(self._calls.items()):
-            if call.resource_id == resource_id and call.ends_by_s is not None and report != call.last_report:
-                self._calls[number] = replace(call, ends_by_s=now_s + call.timeout_s, last_report=report)
+            if call.resource_id == resource_id and call.deadline_s is not None and report != call.last_report:
+                self._calls[number] = replace(call, deadline_s=now_s + call.timeout_s, last_report=report)
 
     def overdue(self, now_s: float) -> RunningCall | None:
         """Return a call that has exceeded its deadline, or None."""
         calls = list(self._calls.values())
-        return next((call for call in calls if call.ends_by_s is not None and now_s > call.ends_by_s), None)
+        return next((call for call in calls if call.deadline_s is not None and now_s > call.deadline_s), None)
 
     def longest(self) -> RunningCall | None:
         """Return the call that has run longest. If the event loop hangs, this call is the likely cause."""

@@ -127,11 +127,11 @@ async def _run(program: Program, spec: Open, processes: Processes) -> None:
     try:
         sandbox = await processes.open_sandbox(lambda: None, sees_machine=True)
         try:
-            end = await sandbox.call(program, limit_ms=spec.health_check_timeout_ms)
+            result = await sandbox.call(program, limit_ms=spec.health_check_timeout_ms)
         finally:
             await asyncio.shield(sandbox.kill())
     except FacilityError as problem:
         raise HealthCheckFailed(str(problem)) from problem
-    if end.exit_code != 0:
-        last = end.output.strip().rpartition("\n")[2]
-        raise HealthCheckFailed(f"the command {end.words}" + (f": {last}" if last else ""))
+    if result.exit_code != 0:
+        last = result.output.strip().rpartition("\n")[2]
+        raise HealthCheckFailed(f"the command {result.words}" + (f": {last}" if last else ""))

@@ -1,7 +1,7 @@
 """Run one resource in a resource host: call its type as `resource_host.lifecycle.state_machine` decides.
 
 `handle_event` passes an event to the state machine and executes the effects, such as a call into the resource type.
-When that call returns, its result is the next event. `TypeCalls` makes the calls, and `TypeEnd` terminates the
+When that call returns, its result is the next event. `TypeCalls` makes the calls, and `Terminator` terminates the
 resource.
 """
 
@@ -29,7 +29,7 @@ from quorate.resource_host.lifecycle.replica import HostedReplica
 from quorate.resource_host.lifecycle.safe_paths import SafePaths
 from quorate.resource_host.lifecycle.short_faults import start_patiently
 from quorate.resource_host.lifecycle.type_calls import NEVER_S, TypeCalls
-from quorate.resource_host.lifecycle.type_end import TypeEnd
+from quorate.resource_host.lifecycle.type_end import Terminator
 from quorate.resource_host.lifecycle.type_notices import Notice, notices
 from quorate.resource_host.outages import Outages
 from quorate.resource_host.type_code import Allowance, call_type, readable
@@ -98,7 +98,7 @@ class ResourceHost(HostOfContext, Protocol):
         """Notify the sentinel that the type has undone all of the resource's changes."""
         ...
 
-    async def end_by_force(self, resource_id: str) -> None:
+    async def force_cleanup(self, resource_id: str) -> None:
         """Forcibly remove all programs, addresses and units of a resource, bypassing its type. Raises OSError."""
         ...
 
@@ -143,14 +143,14 @@ class Instance:
         self._context = InstanceContext(self, resource_host, resource_host.facilities(self))
         self._type = kind(self._context)
         self._calls = TypeCalls(self.resource_id, resource_host.calls, resource_host.log, spec.deadlock_timeout_ms)
-        self._end = TypeEnd(
+        self._terminator = Terminator(
             self._type,
             self._calls,
-            partial(resource_host.end_by_force, self.resource_id),
+            partial(resource_host.force_cleanup, self.resource_id),
             partial(resource_host.log, self.resource_id),
         )
         self._paths = SafePaths(kind.manifest)
-        self._ending: asyncio.Task[None] | None = None
+        self._terminate_task: asyncio.Task[None] | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._health_check = RepeatedCheck(lambda: resource_host.report(self.state()), resource_host.outages)
         self._notice_task: asyncio.Task[None] | None = None
@@ -285,10 +285,10 @@ class Instance:
         If the resource was deleted, call the type's `deleted` first.
         """
         if self.resource.phase is not phases.Phase.OFFLINE:
-            self.handle_event(phases.EndWanted("closed"))
+            self.handle_event(phases.TerminateRequested("closed"))
             await self.offline_event.wait()
         if self.replica is not None:
-            await self.end_standby()
+            await self.terminate_standby()
             await self.replica.close()
         if self._timer is not None:
             self._timer.cancel()
@@ -335,11 +335,11 @@ class Instance:
         """Send a report to the daemon."""
         self._resource_host.report(report)
 
-    async def end_standby(self) -> None:
+    async def terminate_standby(self) -> None:
         """Terminate a replica that is only a standby."""
         if self.replica is None or not self.replica.runs or self.resource.phase is not phases.Phase.OFFLINE:
             return
-        await self._end.run(self._may_force, partial(self.log, level="error"))
+        await self._terminator.run(self._may_force, partial(self.log, level="error"))
         self.replica.ended()
         self.note_held()
 
@@ -399,7 +399,7 @@ class Instance:
                     "offline", self._pending(phases.Call.OFFLINE, self._go_offline, ReportedState.OFFLINE)
                 )
             case phases.CallTerminate():
-                self._ending = start_task(self._terminate(), f"terminate {self.resource_id}")
+                self._terminate_task = start_task(self._terminate(), f"terminate {self.resource_id}")
             case phases.CallPoll(poll):
                 self._calls.spawn(poll.value, self._poll(poll))
             case _ as unreachable:
@@ -498,7 +498,7 @@ class Instance:
         return self.spec.end_by_force  # an administrator can allow it while the stop is failing
 
     async def _terminate(self) -> None:
-        await self._end.run(self._may_force, lambda problem: self.handle_event(phases.StopFailed(problem)))
+        await self._terminator.run(self._may_force, lambda problem: self.handle_event(phases.StopFailed(problem)))
         await self._resource_host.release_other_changes(self)
         if self.kind.manifest.changes_more:  # other agents were only killed, and may have left files
             self._delete_start_note()

@@ -88,7 +88,7 @@ class OfflineWanted(LocalValue):
     reason: OfflineReason
 
 
-class EndWanted(LocalValue):
+class TerminateRequested(LocalValue):
     """The resource must be terminated immediately: on command, on lease expiry, or because the host is stopping."""
 
     detail: str
@@ -174,7 +174,7 @@ class Tick(LocalValue):
 Event = (
     OnlineWanted
     | OfflineWanted
-    | EndWanted
+    | TerminateRequested
     | CallReturned
     | StopFailed
     | Progress

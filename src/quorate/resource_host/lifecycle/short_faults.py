@@ -16,12 +16,12 @@ PAUSE_S: Final = 0.2
 async def start_patiently(start: Callable[[], Awaitable[None]], report: Callable[[str, int], None]) -> None:
     """Retry `start` while it raises MissingForNow. After `SHORT_FAULT_MS`, propagate the error."""
     clock = asyncio.get_running_loop()
-    end_s = clock.time() + SHORT_FAULT_MS / 1000
+    deadline_s = clock.time() + SHORT_FAULT_MS / 1000
     for attempt in itertools.count():
         try:
             return await start()
         except MissingForNow as problem:
-            if clock.time() >= end_s:
+            if clock.time() >= deadline_s:
                 raise
             report(f"waiting: {problem}", attempt)
-        await asyncio.sleep(min(PAUSE_S, end_s - clock.time()))
+        await asyncio.sleep(min(PAUSE_S, deadline_s - clock.time()))

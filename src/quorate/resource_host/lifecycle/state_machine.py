@@ -30,7 +30,6 @@ from quorate.resource_host.lifecycle.phases import (
     CallReturned,
     CallTerminate,
     CheckReturned,
-    EndWanted,
     Event,
     FailureCleared,
     FailureReported,
@@ -47,6 +46,7 @@ from quorate.resource_host.lifecycle.phases import (
     Step,
     StopFailed,
     Suspected,
+    TerminateRequested,
     Tick,
 )
 from quorate.wire.host_channel import FailureKind, OfflineReason, ReportedState
@@ -90,10 +90,10 @@ def step(resource: HostedResource, event: Event, now_s: float) -> Step:
             return _start_if_wanted(replace(resource, wanted_online=True), now_s)
         case OfflineWanted(reason):
             return _go_offline(replace(resource, wanted_online=False), reason, now_s)
-        case EndWanted(detail):
+        case TerminateRequested(detail):
             outcome = ResourceStatus(ReportedState.OFFLINE, detail)
             resource = replace(resource, wanted_online=False)
-            return (resource, (Show(),)) if resource.phase is Phase.OFFLINE else _end(resource, outcome, now_s)
+            return (resource, (Show(),)) if resource.phase is Phase.OFFLINE else _terminate(resource, outcome, now_s)
         case CallReturned(call, problem):
             return _call_returned(resource, problem, now_s) if call is awaited_call(resource.phase) else (resource, ())
         case StopFailed(detail):
@@ -162,7 +162,7 @@ def _go_offline(resource: HostedResource, reason: OfflineReason, now_s: float) -
             shown = ResourceStatus(ReportedState.STOPPING, f"going offline: {reason.value}")
             return _with_status(replace(resource, phase=Phase.STOPPING), shown, now_s), (Show(), CallOffline(reason))
         case Phase.STARTING:
-            return _end(resource, ResourceStatus(ReportedState.OFFLINE, "stopped while coming online"), now_s)
+            return _terminate(resource, ResourceStatus(ReportedState.OFFLINE, "stopped while coming online"), now_s)
         case Phase.OFFLINE:
             # An offline request to a failed resource succeeds (behaviours 03 §1.2).
             if resource.shown.state is not ReportedState.OFFLINE:
@@ -176,7 +176,7 @@ def _go_offline(resource: HostedResource, reason: OfflineReason, now_s: float) -
             assert_never(unreachable)
 
 
-def _end(resource: HostedResource, outcome: ResourceStatus, now_s: float) -> Step:
+def _terminate(resource: HostedResource, outcome: ResourceStatus, now_s: float) -> Step:
     if resource.phase is Phase.TERMINATING:
         return resource, (Show(),)
     shown = ResourceStatus(ReportedState.STOPPING, f"ending: {outcome.detail}")
@@ -200,13 +200,13 @@ def _call_returned(resource: HostedResource, problem: ResourceStatus | None, now
             # The resource host must not retry a failed start. The resource's restart policy decides (behaviours 03
             # section 7).
             outcome = problem or resource.early_failure or ResourceStatus(ReportedState.FAILED)
-            return _end(replace(resource, wanted_online=False), outcome, now_s)
+            return _terminate(replace(resource, wanted_online=False), outcome, now_s)
         case Phase.STOPPING if problem is None:
             stopped = replace(resource, phase=Phase.OFFLINE, locked="", maintained=False)
             return _start_if_wanted(_with_status(stopped, ResourceStatus(ReportedState.OFFLINE), now_s), now_s)
         case Phase.STOPPING:
             detail = problem.detail if problem else ""
-            return _end(
+            return _terminate(
                 resource,
                 ResourceStatus(ReportedState.OFFLINE, f"killed, because it did not stop: {detail}"),
                 now_s,
@@ -235,7 +235,7 @@ def _failure_reported(resource: HostedResource, kind: FailureKind, detail: str, 
         return replace(resource, shown=ResourceStatus(ReportedState.ONLINE, detail, kind)), (Show(),)
     if resource.maintained:
         return _ignore_failure(resource, detail)
-    return _end(replace(resource, wanted_online=False), ResourceStatus(ReportedState.FAILED, detail, kind), now_s)
+    return _terminate(replace(resource, wanted_online=False), ResourceStatus(ReportedState.FAILED, detail, kind), now_s)
 
 
 def _suspected(resource: HostedResource) -> Step:
@@ -269,7 +269,7 @@ def _check_returned(resource: HostedResource, result: CheckReturned, now_s: floa
             outcome = ResourceStatus(
                 ReportedState.FAILED, result.detail or "the health check failed", FailureKind.GENERAL
             )
-            return _end(replace(resource, wanted_online=False), outcome, now_s)
+            return _terminate(replace(resource, wanted_online=False), outcome, now_s)
         case _ as unreachable:
             assert_never(unreachable)
 
@@ -307,5 +307,5 @@ def _tick(resource: HostedResource, now_s: float) -> Step:
     silence = f"no progress for {resource.intervals.pending_s:g} s"
     if resource.phase is Phase.STARTING:
         outcome = ResourceStatus(ReportedState.FAILED, f"{silence} while coming online", FailureKind.GENERAL)
-        return _end(replace(resource, wanted_online=False), outcome, now_s)
-    return _end(resource, ResourceStatus(ReportedState.OFFLINE, f"killed: {silence} while going offline"), now_s)
+        return _terminate(replace(resource, wanted_online=False), outcome, now_s)
+    return _terminate(resource, ResourceStatus(ReportedState.OFFLINE, f"killed: {silence} while going offline"), now_s)

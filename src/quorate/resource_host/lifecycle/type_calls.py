@@ -1,6 +1,6 @@
 """Call the methods of one resource type: one at a time, and with a timeout.
 
-`terminate` is an exception: it interrupts the other calls (`TypeEnd`).
+`terminate` is an exception: it interrupts the other calls (`Terminator`).
 """
 
 from __future__ import annotations

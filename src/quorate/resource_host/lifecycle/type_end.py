@@ -30,20 +30,20 @@ STOP_FAILED_AGAIN_S: Final = 2.0
 An administrator may fix the cause in the meantime."""
 
 
-class TypeEnd:
+class Terminator:
     """Terminates one resource.
 
-    `end_by_force` removes its programs and addresses, bypassing its type, and raises OSError if that fails.
+    `force_cleanup` removes its programs and addresses, bypassing its type, and raises OSError if that fails.
     """
 
     def __init__(
         self,
         kind: ResourceType,
         calls: TypeCalls,
-        end_by_force: Callable[[], Awaitable[None]],
+        force_cleanup: Callable[[], Awaitable[None]],
         log: Callable[[LogLevel, str], None],
     ) -> None:
-        self._type, self._calls, self._end_by_force, self._log = kind, calls, end_by_force, log
+        self._type, self._calls, self._force_cleanup, self._log = kind, calls, force_cleanup, log
         self._problem = ""
 
     async def run(self, may_force: Callable[[], bool], on_failure: Callable[[str], None]) -> None:
@@ -56,15 +56,15 @@ class TypeEnd:
         if cancelled:
             await asyncio.wait(cancelled, timeout=UNWIND_TIMEOUT_S)
         failures = 0
-        while not await self._ends(cancelled):
+        while not await self._try_terminate(cancelled):
             failures += 1
-            if failures >= MAX_FAILURES and may_force() and await self._has_ended_by_force():
+            if failures >= MAX_FAILURES and may_force() and await self._try_force_cleanup():
                 return
             if failures >= MAX_FAILURES:
                 on_failure(self._problem)
             await asyncio.sleep(TERMINATE_AGAIN_S if failures < MAX_FAILURES else STOP_FAILED_AGAIN_S)
 
-    async def _ends(self, cancelled: list[asyncio.Task[Any]]) -> bool:
+    async def _try_terminate(self, cancelled: list[asyncio.Task[Any]]) -> bool:
         """Call the type's `terminate`. Return True if all of the resource's programs and addresses are gone.
 
         If a canceled call was still running, call `terminate` again after it has finished.
@@ -82,14 +82,14 @@ class TypeEnd:
                     return True
                 await asyncio.wait(cancelled)
 
-    async def _has_ended_by_force(self) -> bool:
+    async def _try_force_cleanup(self) -> bool:
         """Remove the resource's programs and addresses without its type, as on lease expiry.
 
         Return True if resources of this type use nothing else that would need cleaning up.
         """
         with self._calls.listed("end by force"):
             try:
-                await self._end_by_force()
+                await self._force_cleanup()
             except OSError as cause:
                 self._problem = f"it cannot be killed: {cause}"
                 return False

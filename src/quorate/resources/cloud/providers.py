@@ -84,14 +84,14 @@ class Provider(ABC):
             ) from problem
 
     async def _output(self, argv: Sequence[str], environment: Mapping[str, str]) -> str:
-        end = await self._run(argv, environment)
-        if end.exit_code != 0:
-            raise CloudError(self._failure(end))
-        return end.output
+        result = await self._run(argv, environment)
+        if result.exit_code != 0:
+            raise CloudError(self._failure(result))
+        return result.output
 
-    def _failure(self, end: CallEnd) -> str:
-        last = end.output.strip().rpartition("\n")[2]
-        return f"{self.program} {end.words}" + (f": {last}" if last else "")
+    def _failure(self, result: CallEnd) -> str:
+        last = result.output.strip().rpartition("\n")[2]
+        return f"{self.program} {result.words}" + (f": {last}" if last else "")
 
     def _read(self, output: str, kind: type[T]) -> T:
         """Parse the JSON in a command's output, skipping any warning lines."""
@@ -279,10 +279,10 @@ class Command(Provider):
 
     @override
     async def elsewhere(self) -> str:
-        end = await self._run((*self._argv, "check"), {"QUORATE_ADDRESS": str(self._address)})
-        if end.exit_code not in (0, POINTS_ELSEWHERE):
-            raise CloudError(self._failure(end))
-        return "" if end.exit_code == 0 else end.output.strip().rpartition("\n")[2] or "another machine"
+        result = await self._run((*self._argv, "check"), {"QUORATE_ADDRESS": str(self._address)})
+        if result.exit_code not in (0, POINTS_ELSEWHERE):
+            raise CloudError(self._failure(result))
+        return "" if result.exit_code == 0 else result.output.strip().rpartition("\n")[2] or "another machine"
 
     @override
     async def assign(self) -> None:

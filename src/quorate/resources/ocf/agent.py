@@ -138,8 +138,8 @@ class OcfAgent(SandboxedService):
     @override
     async def probe(self) -> str:
         """Return a description if the agent's probe finds the service running."""
-        end = await self._probe()
-        return "its agent finds it there" if end.exit_code in RUNS else ""
+        result = await self._probe()
+        return "its agent finds it there" if result.exit_code in RUNS else ""
 
     @override
     async def end_found(self) -> None:
@@ -258,14 +258,14 @@ class OcfAgent(SandboxedService):
         """Return True if the agent finds the service. Raise ResourceFailed with the reason if it does not."""
         if self._sandbox is None:
             return False
-        end = await self._call("monitor", depth)
-        if end.exit_code in DEGRADED:
-            self.context.report_failure("embedded", failure_text("monitor", end))
+        result = await self._call("monitor", depth)
+        if result.exit_code in DEGRADED:
+            self.context.report_failure("embedded", failure_text("monitor", result))
         elif self._degraded:
             self.context.clear_failure()
-        self._degraded = end.exit_code in DEGRADED
-        if end.exit_code not in self._expected:
-            raise ResourceFailed(failure_text("monitor", end))
+        self._degraded = result.exit_code in DEGRADED
+        if result.exit_code not in self._expected:
+            raise ResourceFailed(failure_text("monitor", result))
         await self._daemons.check(self._sandbox)
         return True
 
@@ -276,17 +276,17 @@ class OcfAgent(SandboxedService):
         environment = await self._environment(action, depth, is_probe=is_probe)
         argv = (str(agent_path(self.provider, self.agent)), action)
         timeout_ms = self._timeout_ms(action, self.context.properties)
-        end = await wait_with_progress(self.context, doing, self._run(argv, environment, timeout_ms))
-        if end.exit_code not in RUNS | ({NOT_RUNNING} if is_probe or action == "stop" else set()):
+        result = await wait_with_progress(self.context, doing, self._run(argv, environment, timeout_ms))
+        if result.exit_code not in RUNS | ({NOT_RUNNING} if is_probe or action == "stop" else set()):
             # The failure message has only the last lines, but the cause is often in an earlier one.
-            for line in [line for line in end.output.splitlines() if line.strip()][-MAX_LOGGED_LINES:]:
+            for line in [line for line in result.output.splitlines() if line.strip()][-MAX_LOGGED_LINES:]:
                 self.context.log(f"{action}: {line}", level="warning")
-        if end.exit_code is None and end.signal is None:
+        if result.exit_code is None and result.signal is None:
             limit = f"{LIMITS[action]}={timeout_ms}" if action in LIMITS else f"{timeout_ms} ms"
-            return CallEnd(exit_code=None, output=f"{end.output}\n{_REASON}the limit is {limit}")
-        if action == "stop" and end.exit_code in RUNS | {NOT_RUNNING} and await self._keeps_address(environment):
+            return CallEnd(exit_code=None, output=f"{result.output}\n{_REASON}the limit is {limit}")
+        if action == "stop" and result.exit_code in RUNS | {NOT_RUNNING} and await self._keeps_address(environment):
             return CallEnd(exit_code=1, output=f"{_REASON}it reports success, but the address is still on this node")
-        return end
+        return result
 
     async def _keeps_address(self, environment: dict[str, str]) -> bool:
         """Remove the address if the agent's `stop` skipped that. Return True if it may still be on this node."""
@@ -297,8 +297,8 @@ class OcfAgent(SandboxedService):
             address = ipaddress.ip_address(str(given))
         except ValueError:
             return False
-        end = await self._run(shell_command(REMOVE_ADDRESS, str(address)), environment, ADDRESS_CHECK_MS)
-        return end.exit_code != 0
+        result = await self._run(shell_command(REMOVE_ADDRESS, str(address)), environment, ADDRESS_CHECK_MS)
+        return result.exit_code != 0
 
     @classmethod
     def _timeout_ms(cls, action: str, values: Mapping[str, PropertyValue]) -> int:
@@ -379,30 +379,30 @@ class OcfAgent(SandboxedService):
         except OSError:
             return None
         exit_code = None if ended.status is None or ended.status < 0 else ended.status
-        end = CallEnd(exit_code=exit_code, output=ended.output.decode(errors="replace"))
+        result = CallEnd(exit_code=exit_code, output=ended.output.decode(errors="replace"))
         ignored = WITHOUT_CHECK | ({2} if f"{cls.provider}:{cls.agent}" in REFUSES_DEFAULTS else set())
         if exit_code in RUNS | ignored:
             return None
-        return Violation(reason=failure_text(VALIDATE, end), everywhere=exit_code in WRONG_VALUES)
+        return Violation(reason=failure_text(VALIDATE, result), everywhere=exit_code in WRONG_VALUES)
 
 
-def require(action: str, end: CallEnd) -> None:
+def require(action: str, result: CallEnd) -> None:
     """Raise the error that corresponds to an action's exit code. Do nothing if the action succeeded."""
-    if end.exit_code in RUNS or (action == "stop" and end.exit_code == NOT_RUNNING):
+    if result.exit_code in RUNS or (action == "stop" and result.exit_code == NOT_RUNNING):
         return
-    if end.exit_code == NOWHERE:
-        raise CannotComeOnlineAnywhere(failure_text(action, end))
-    if end.exit_code in NOT_HERE:
-        raise CannotComeOnlineHere(failure_text(action, end))
-    raise ResourceFailed(failure_text(action, end))
+    if result.exit_code == NOWHERE:
+        raise CannotComeOnlineAnywhere(failure_text(action, result))
+    if result.exit_code in NOT_HERE:
+        raise CannotComeOnlineHere(failure_text(action, result))
+    raise ResourceFailed(failure_text(action, result))
 
 
-def failure_text(action: str, end: CallEnd) -> str:
+def failure_text(action: str, result: CallEnd) -> str:
     """Describe a failed action, including the agent's exit reasons."""
-    lines = [_LOG_PREFIX.sub("", line.strip()) for line in end.output.splitlines() if line.strip()]
+    lines = [_LOG_PREFIX.sub("", line.strip()) for line in result.output.splitlines() if line.strip()]
     reasons = [line.removeprefix(_REASON) for line in lines if line.startswith(_REASON)]
     words = "; ".join(dict.fromkeys(reasons[-MAX_REASONS:] or lines[-1:]))
-    return f"the agent {end.words} when it was called with {action}" + (f": {words}" if words else "")
+    return f"the agent {result.words} when it was called with {action}" + (f": {words}" if words else "")
 
 
 def agent_type(type_name: str) -> type[OcfAgent]:

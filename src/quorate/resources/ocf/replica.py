@@ -107,7 +107,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         """Start the replica. Once the primary runs, call the agent's `notify` so that the replica follows it."""
         if self._watch is not None and not self._watch.done() and primary == self._primary:
             return
-        await self._end_watch()
+        await self._stop_monitor()
         await self._start_standby()
         self._primary = primary
         self._watch = start_supervised(f"watch {self.context.resource_id}", self._keep_watch)
@@ -125,7 +125,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
     @override
     async def seal(self) -> None:
         """Make the replica wait for a new primary. An agent cannot block changes from the previous one."""
-        await self._end_watch()
+        await self._stop_monitor()
         await self._start_standby()
         self._roles, self._primary = CloneRoles(), None
         await self._check_standby()
@@ -208,7 +208,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         self._score = await self._query_score()
         await self._read_followed()
 
-    async def _end_watch(self) -> None:
+    async def _stop_monitor(self) -> None:
         watch, self._watch = self._watch, None
         self._follows.clear()
         if watch is not None:
@@ -223,7 +223,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         promotion = self.promotion
         if promotion is None:
             raise CannotComeOnlineAnywhere("the cluster has not chosen this replica as primary")
-        await self._end_watch()
+        await self._stop_monitor()
         await self._start_standby()
         require("promote", await self._call("promote"))
         self._is_primary, self._primary = True, None
@@ -253,13 +253,13 @@ class OcfReplica(OcfAgent, ReplicatedType):
     @override
     async def offline(self) -> None:
         """Call `demote` if this is the primary, and then `stop`."""
-        await self._end_watch()
+        await self._stop_monitor()
         await super().offline()
 
     @override
     async def terminate(self) -> None:
         """Kill all processes of the replica."""
-        await self._end_watch()
+        await self._stop_monitor()
         self._is_primary, self._primary = False, None
         await super().terminate()
 
@@ -288,18 +288,18 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     async def _query_roles(self) -> CloneRoles:
         """Query `crm_mon` for the nodes on which the clone instances run."""
-        end = await self._run((str(PACEMAKER / "crm_mon"),), await self._environment("monitor", 0), SHIM_TIMEOUT_MS)
+        result = await self._run((str(PACEMAKER / "crm_mon"),), await self._environment("monitor", 0), SHIM_TIMEOUT_MS)
         try:
-            return _parse_roles(end.output, agent_instance(self.context.resource_id))
+            return _parse_roles(result.output, agent_instance(self.context.resource_id))
         except ET.ParseError:
-            raise ResourceFailed(f"the cluster does not say where the instances run: {end.text}") from None
+            raise ResourceFailed(f"the cluster does not say where the instances run: {result.text}") from None
 
     async def _query_score(self) -> int | None:
         """Return the promotion score that the agent has set for this node. Return None if there is none."""
         argv = (str(PACEMAKER / "crm_master"), "-l", "reboot", "-G", "-q")
-        end = await self._run(argv, await self._environment("monitor", 0), SHIM_TIMEOUT_MS)
-        text = end.output.strip()
-        if end.exit_code != 0:
+        result = await self._run(argv, await self._environment("monitor", 0), SHIM_TIMEOUT_MS)
+        text = result.output.strip()
+        if result.exit_code != 0:
             return None
         if text.endswith("INFINITY"):
             return -INFINITY if text.startswith("-") else INFINITY

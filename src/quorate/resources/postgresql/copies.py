@@ -90,12 +90,12 @@ class Rebuilder:
             directories = [
                 directory for (directory,) in await self._query(primary, TABLESPACES, timeout_s=QUERY_TIMEOUT_S)
             ]
-            end = await self._server.run(
+            result = await self._server.run(
                 *shell_command(MAKE_TABLESPACES, self._server.settings.data_folder, *directories)
             )
-            if end.exit_code != 0:
+            if result.exit_code != 0:
                 user = self._server.settings.user
-                raise ResourceFailed(f"a tablespace needs an empty directory that belongs to {user} ({end.text})")
+                raise ResourceFailed(f"a tablespace needs an empty directory that belongs to {user} ({result.text})")
 
     async def _query(
         self, primary: Replica, *statements: str, timeout_s: float, settings: Settings | None = None
@@ -198,22 +198,22 @@ class Rebuilder:
         if not (await self._server.control_data()).has_checkpoint:
             await self._recover()  # otherwise pg_rewind would compare an earlier timeline
         arguments = ("--target-pgdata", settings.data_folder, "--source-server", source, "--config-file", file)
-        end = await self._run("copying the differences", "pg_rewind", *arguments)
-        if end.exit_code != 0:
-            return f"the differences cannot be copied ({end.text})"
+        result = await self._run("copying the differences", "pg_rewind", *arguments)
+        if result.exit_code != 0:
+            return f"the differences cannot be copied ({result.text})"
         # pg_rewind compares only timelines. If it finds nothing to do, the WAL records that recovery has just written
         # here remain, although the primary has different ones at those LSNs. It writes `backup_label` only if it has
         # actually rewound.
         copied = await self._server.run("/usr/bin/test", "-e", f"{settings.data_folder}/backup_label")
         return "" if copied.exit_code == 0 else "pg_rewind found no differences, which does not prove equal data"
 
-    async def end_standby(self) -> None:
+    async def leave_standby_mode(self) -> None:
         """Turn a stopped standby's data into a primary's. Raise ResourceFailed."""
         await self._unlock(STANDBY_MARK, "standby.signal")
-        end = await self._recover()
+        result = await self._recover()
         self.progress = ""
-        if end.exit_code != 0:
-            raise ResourceFailed(f"the database of a previous replica cannot be used: {end.text}")
+        if result.exit_code != 0:
+            raise ResourceFailed(f"the database of a previous replica cannot be used: {result.text}")
 
     async def _unlock(self, *files: str) -> None:
         """Remove a stale lock file and these files from the data directory.
@@ -221,9 +221,9 @@ class Rebuilder:
         Raise ResourceProblem if a server uses it.
         """
         await self._server.remove_old_lock()
-        end = await self._server.run(*shell_command(REMOVE_FILES, self._server.settings.data_folder, *files))
-        if end.exit_code != 0:
-            raise ResourceFailed(end.text)
+        result = await self._server.run(*shell_command(REMOVE_FILES, self._server.settings.data_folder, *files))
+        if result.exit_code != 0:
+            raise ResourceFailed(result.text)
 
     async def _empty(self, detail: str, directories: tuple[str, ...]) -> None:
         await self._server.require_unused(self._server.settings)  # a running server may be why pg_rewind failed
@@ -249,11 +249,11 @@ class Rebuilder:
         )
         watch = start_task(self._poll_progress(primary, detail), "progress of a copy")
         try:
-            end = await self._run(detail, "pg_basebackup", *arguments)
+            result = await self._run(detail, "pg_basebackup", *arguments)
         finally:
             watch.cancel()
-        if end.exit_code != 0:
-            raise ResourceFailed(f"the data of {primary.node} cannot be copied: {end.text}")
+        if result.exit_code != 0:
+            raise ResourceFailed(f"the data of {primary.node} cannot be copied: {result.text}")
 
     async def _poll_progress(self, primary: Replica, detail: str) -> None:
         while True:

@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from quorate.files.paths import read_end
+from quorate.files.paths import read_tail
 from quorate.resources.postgresql.server import CRASH_MESSAGE
 from quorate.sdk.files import SmallFile
 from quorate.sdk.resource_type import Failure, ResourceProblem
@@ -23,7 +23,7 @@ _CAUSES: Final = {
     b"11": ", a segmentation fault",
 }
 """The signals that a query can cause. Signal 6 follows a PANIC, which usually means a disk fault."""
-LOG_END_BYTES: Final = 256 * 1024
+LOG_TAIL_BYTES: Final = 256 * 1024
 _LOG_FILE: Final = re.compile(rb"[a-z]+ ([^\n\0]+)")
 
 
@@ -40,7 +40,7 @@ def _collected_crash(data: Path, names: bytes) -> tuple[Failure, str] | None:
     """Search the file of `logging_collector`, which gets all messages instead of the cluster log. Raises OSError."""
     if (named := _LOG_FILE.match(names)) is None:
         return None
-    end = read_end(str(data / os.fsdecode(named[1])), LOG_END_BYTES)
+    end = read_tail(str(data / os.fsdecode(named[1])), LOG_TAIL_BYTES)
     lines = end.rpartition(b"database system is ready to accept")[2].splitlines()
     return next(filter(None, (crash_in(line[:1000]) for line in lines if b"terminated by signal" in line)), None)
 

@@ -43,8 +43,8 @@ class DiskCheck:
         with contextlib.suppress(FacilityError, ResourceProblem):
             if self._server.running:
                 directory = self._server.settings.data_folder
-                end = await self._server.run(*shell_command(WRITE, directory), limit_ms=NO_TIMEOUT_MS)
-                self._error = next((fault for fault in _FAULTS if fault in end.output), "")
+                result = await self._server.run(*shell_command(WRITE, directory), limit_ms=NO_TIMEOUT_MS)
+                self._error = next((fault for fault in _FAULTS if fault in result.output), "")
 
     def stop(self) -> None:
         """Cancel the checks, and discard their result."""

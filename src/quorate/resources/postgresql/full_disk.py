@@ -46,13 +46,13 @@ class FullDisk:
         if self._step == "has_failed" and await self._is_full():
             self._step = "has_refused"
             raise CannotComeOnlineHere(self._message)
-        self.end_leaving()
+        self.stop_withholding()
 
     async def is_leaving(self) -> bool:
         """Return True if the replica must withhold its position, so that the cluster does not choose it again."""
         return self._step in {"has_failed", "has_refused"} and await self._is_full()
 
-    def end_leaving(self) -> None:
+    def stop_withholding(self) -> None:
         """Let the replica report its position again, because the cluster has chosen a primary."""
         if self._step != "works":
             self._step = "stays"

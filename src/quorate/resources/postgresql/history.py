@@ -81,9 +81,9 @@ class HistoryArchive:
     async def _offer(self, timeline: int, history: str, *, is_marked: bool) -> None:
         if not is_marked:
             directory, text = self._server.settings.data_folder, earlier_history(history, timeline)
-            end = await self._server.run(*shell_command(OFFER, directory, file_name(timeline), text))
-            if end.exit_code != 0:
-                raise ResourceFailed(f"{file_name(timeline)} cannot be prepared for the archive: {end.text}")
+            result = await self._server.run(*shell_command(OFFER, directory, file_name(timeline), text))
+            if result.exit_code != 0:
+                raise ResourceFailed(f"{file_name(timeline)} cannot be prepared for the archive: {result.text}")
             await self._server.query(statements.RELOAD)  # otherwise the archiver sleeps for up to a minute
 
     async def _take_back(self, timeline: int, archived: int) -> None:

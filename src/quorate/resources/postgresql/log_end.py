@@ -91,5 +91,5 @@ class ServerLog:
         if not file:
             return True
         path = f"{self._server.settings.data_folder}/pg_wal/{file}"
-        end = await self._server.run("pg_waldump", "--limit", "1", "--start", place_text(state.newest), path)
-        return end.exit_code == 1  # no complete record found; any other exit status is inconclusive
+        result = await self._server.run("pg_waldump", "--limit", "1", "--start", place_text(state.newest), path)
+        return result.exit_code == 1  # no complete record found; any other exit status is inconclusive

@@ -115,7 +115,7 @@ class Members:
         A standby is omitted while it lacks commits that did not wait for it. If none is left, the cluster records that
         only the primary is in sync.
         """
-        await self._end_false_standbys()
+        await self._terminate_impostors()
         await self._setting.check()
         await self.use(self._names, self._num_sync)
         places = await self._server.query(statements.APPLIED)
@@ -130,14 +130,14 @@ class Members:
         applied = {node: int(end) for node, _, end in rows if node in has}
         return {node: has[node] for node in without_backlog(applied, self._names, self._num_sync)}
 
-    async def _end_false_standbys(self) -> None:
+    async def _terminate_impostors(self) -> None:
         """Terminate sessions that impersonate a member, and rely on no standby that lacks the LSN they confirmed.
 
         Until it restarts, PostgreSQL does not make a commit wait if it is below the highest confirmed LSN. That holds
         even if the LSN is far beyond the end of the WAL, and after the session has ended.
         """
-        for user, address, confirmed, _ in await self._server.query(statements.END_FALSE_STANDBYS):
-            ((end,),) = await self._server.query(statements.LOG_END)
+        for user, address, confirmed, _ in await self._server.query(statements.TERMINATE_IMPOSTORS):
+            ((end,),) = await self._server.query(statements.FLUSH_LSN)
             self._unprotected_until = max(self._unprotected_until, int(confirmed), int(end))
             self.problem = (
                 f"the user {user} at {address} has posed as a replica, so commits may not wait for the real ones; "

@@ -29,8 +29,8 @@ async def create_database(context: Context, folders: Directories, server: Server
     log = ("--waldir", settings.wal_folder) if settings.wal_folder else ()
     fixed = ("--pgdata", settings.data_folder, "--username", settings.user, *log)
     step = server.run("initdb", *usual, *settings.initdb_options, *fixed, limit_ms=600_000)  # the last option wins
-    end = await wait_with_progress(context, "creating the database", step)
+    result = await wait_with_progress(context, "creating the database", step)
     await server.kill()
-    if end.exit_code != 0:
-        raise ResourceFailed(f"the database was not created: {end.text}")
+    if result.exit_code != 0:
+        raise ResourceFailed(f"the database was not created: {result.text}")
     await folders.mark_complete(settings)

@@ -99,7 +99,7 @@ class ControlData(LocalValue, kw_only=True):
     was_standby: bool
     is_shut_down: bool
     """True if the server has completed its shutdown checkpoint, as a primary or as a standby."""
-    ended_cleanly: bool
+    is_clean_primary: bool
     """True if the server was a primary that was shut down cleanly. Its last WAL record is then known."""
     end: int
     """The end LSN of the last WAL record, if the server was shut down cleanly."""
@@ -109,7 +109,7 @@ class ControlData(LocalValue, kw_only=True):
     @property
     def position(self) -> ReplicaPosition | None:
         """Return the position, or None if it can only be determined by starting the server."""
-        return ReplicaPosition(self.data, (self.generation, self.end)) if self.ended_cleanly else None
+        return ReplicaPosition(self.data, (self.generation, self.end)) if self.is_clean_primary else None
 
 
 def read_control_data(output: str) -> ControlData:
@@ -125,7 +125,7 @@ def read_control_data(output: str) -> ControlData:
         was_standby="recovery" in state and state != "in crash recovery",
         limits={name: int(values[label]) for name, label in LIMITS.items()},
         is_shut_down=state.startswith("shut down"),
-        ended_cleanly=state == "shut down",
+        is_clean_primary=state == "shut down",
         end=_end_of_last_entry(log_place(values["Latest checkpoint location"]), int(values["Bytes per WAL segment"])),
     )
 

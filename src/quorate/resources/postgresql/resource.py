@@ -99,7 +99,7 @@ class Postgresql(ReplicatedType):
             self.context,
             settings,
             directories.run,
-            self._on_end,
+            self._on_exit,
             lambda: directories.programs,
             lambda: directories.version,
         )
@@ -129,7 +129,7 @@ class Postgresql(ReplicatedType):
         """The primary that this replica should follow. It does so only if it can catch up from that primary."""
         self._fits = True
         self._streams = False
-        self._end_report: asyncio.Task[None] | None = None
+        self._exit_report: asyncio.Task[None] | None = None
 
     @override
     async def close(self) -> None:
@@ -162,7 +162,7 @@ class Postgresql(ReplicatedType):
             return
         if (await self._server.control_data()).was_standby:
             await self._setting.write()
-            await self._rebuilder.end_standby()
+            await self._rebuilder.leave_standby_mode()
         if await self._stopped_position() is None:
             raise ResourceFailed(
                 f"the database in {settings.data_folder} still runs, or was not stopped cleanly; stop it with "
@@ -173,7 +173,7 @@ class Postgresql(ReplicatedType):
     @override
     async def adopt_data(self, adoption: Adoption) -> tuple[str, int]:
         """Adopt the data in the named directory. The previous data are kept in a sibling directory."""
-        self._disk.end_leaving()
+        self._disk.stop_withholding()
         await self.offline()
         settings = self._server.settings = self.read_settings(Settings)
         for directory in {settings.data_folder, adoption.folder}:
@@ -202,7 +202,7 @@ class Postgresql(ReplicatedType):
     @override
     async def rebuild(self, primary: Replica) -> None:
         """Rebuild the replica with pg_rewind or a base backup, and follow the primary."""
-        self._disk.end_leaving()
+        self._disk.stop_withholding()
         await self.offline()
         await self._backups.before_rebuild()
         await self._server.require_unused(self.read_settings(Settings))
@@ -247,7 +247,7 @@ class Postgresql(ReplicatedType):
     async def stand_by(self, primary: Replica | None) -> None:
         """Run the server as a standby, and follow the primary if the standby can catch up from it."""
         if primary is not None:
-            self._disk.end_leaving()
+            self._disk.stop_withholding()
         if not self._stands_by or self._has_other_port:
             await self.offline()
         if not self._server.running:
@@ -314,7 +314,7 @@ class Postgresql(ReplicatedType):
                 return
             try:
                 await self._setting.load(replace(self._setting.current, primary=None, login=None))
-                await self._server.query(statements.END_RECEIVER)
+                await self._server.query(statements.AWAIT_RECEIVER_EXIT)
             except QueryFailed:  # it is still replaying WAL
                 await self._server.kill()
             else:
@@ -482,7 +482,9 @@ class Postgresql(ReplicatedType):
         await self._backups.before_promotion()
         role = self._logins.begin_as_primary(generation)
         self._server.disconnect(TELLS_TIMELINE)  # a primary lists such sessions among its standbys
-        return await self._setting.hold_back(statements.END_READERS, statements.promote(generation), *role, closes=True)
+        return await self._setting.hold_back(
+            statements.TERMINATE_READERS, statements.promote(generation), *role, closes=True
+        )
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:
@@ -574,8 +576,8 @@ class Postgresql(ReplicatedType):
         """Kill all processes of the server."""
         self._is_primary, self._stands_by, self._sealed_at = False, False, None
         self._disk_check.stop()
-        if self._end_report is not None:
-            self._end_report.cancel()
+        if self._exit_report is not None:
+            self._exit_report.cancel()
         await self._server.kill()
         await self._backups.stop_all()
 
@@ -593,7 +595,7 @@ class Postgresql(ReplicatedType):
     async def is_alive(self) -> bool:
         """Return True if the server accepts new connections and answers queries. `FullDisk` handles a full disk."""
         if not self._server.running:
-            await self._report_end()
+            await self._report_exit()
             return False
         try:
             await self._check_server()
@@ -618,14 +620,14 @@ class Postgresql(ReplicatedType):
         if await self._disk.check():
             self._disk.react(has_successor=bool(counted))
 
-    async def _report_end(self) -> None:
+    async def _report_exit(self) -> None:
         kind, why = await find_crash(self._directories.run, Path(self._server.settings.data_folder)) or ("general", "")
         if self._is_primary:
             self.context.report_failure(kind, why or "PostgreSQL has exited; its messages are in the cluster log")
 
-    def _on_end(self) -> None:
+    def _on_exit(self) -> None:
         if self._is_primary:
-            self._end_report = start_task(self._report_end(), "why PostgreSQL has exited")
+            self._exit_report = start_task(self._report_exit(), "why PostgreSQL has exited")
         else:
             self.context.log("the standby has exited, and will be started again", level="warning")
 

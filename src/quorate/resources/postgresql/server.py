@@ -53,10 +53,10 @@ START: Final = read_script(
     __file__, "start", USUAL_SOCKETS=USUAL_SOCKETS, SOCKET_FOLDER=SOCKET_DIRECTORY, STANDBY_MARK=STANDBY_MARK
 )
 STOP: Final = read_script(__file__, "stop")
-END_SILENT_CLIENTS: Final = read_script(__file__, "end-silent-clients")
+KILL_SILENT_CLIENTS: Final = read_script(__file__, "end-silent-clients")
 SILENT_CLIENTS_S: Final = 0.5
 """How long a stop waits for clients that have connected but sent nothing."""
-END_ARCHIVER: Final = read_script(__file__, "end-archiver")
+KILL_ARCHIVER: Final = read_script(__file__, "end-archiver")
 ARCHIVER_S: Final = 2.0
 """How long a stop waits for the archiver after the shutdown checkpoint."""
 MERGE_CAS: Final = read_script(__file__, "join-authorities")
@@ -166,14 +166,14 @@ class Server:
         program = Program(
             arguments=argv, environment=variables, user=settings.user, uses_cluster=False, oom_score_adj=OOM_SCORE_ADJ
         )
-        end = await self._call(program, CALL_TIMEOUT_MS)
-        if end.exit_code != 0:
-            raise ResourceFailed(f"PostgreSQL was not started: {end.text}")
+        result = await self._call(program, CALL_TIMEOUT_MS)
+        if result.exit_code != 0:
+            raise ResourceFailed(f"PostgreSQL was not started: {result.text}")
         assert self._sandbox is not None
         self._runs = self._sandbox.running
         self.start_result = "" if self._runs else "ended"
-        if end.output.strip():
-            self._context.log(end.text)
+        if result.output.strip():
+            self._context.log(result.text)
 
     async def require_unused(self, settings: Settings, directory: str = "") -> None:
         """Raise CannotComeOnlineHere if any server uses the data directory, or `directory`. This one must be stopped."""
@@ -204,18 +204,18 @@ class Server:
         """Merge the administrator's client CAs, if any, with the resource's. Raise ResourceFailed."""
         if given := files_of_administrator(self.settings).get("ssl_ca_file"):
             files = (str(self._directory / CA_FILE), given, str(self._directory / MERGED_CA_FILE))
-            end = await self.run(*shell_command(MERGE_CAS, self.settings.data_folder, *files))
-            if end.exit_code != 0:
-                raise ResourceFailed(f"ssl_ca_file cannot be read: {end.text}")
+            result = await self.run(*shell_command(MERGE_CAS, self.settings.data_folder, *files))
+            if result.exit_code != 0:
+                raise ResourceFailed(f"ssl_ca_file cannot be read: {result.text}")
 
     async def _standby_limits(self) -> tuple[Mapping[str, int], Mapping[str, int]]:
         """Return the limits that a standby needs to replay its WAL, and those that exceed the configured ones."""
         needed = (await self.control_data()).limits
         argv = (self.program, self.settings.data_folder, str(self._directory / MAIN), *LIMITS)
-        end = await self.run(*shell_command(READ_SETTINGS, *argv))
-        if end.exit_code != 0:
+        result = await self.run(*shell_command(READ_SETTINGS, *argv))
+        if result.exit_code != 0:
             return needed, {}  # the configuration is invalid, and the start will report why
-        configured = dict(zip(LIMITS, map(int, end.output.split()), strict=True))
+        configured = dict(zip(LIMITS, map(int, result.output.split()), strict=True))
         raised = {name: value for name, value in needed.items() if value > configured[name]}
         return configured | raised, raised
 
@@ -246,14 +246,14 @@ class Server:
 
     async def why_not_started(self) -> str:
         """Return the error with which the server exited during startup, or a pointer to the cluster log."""
-        end = await self.run("/usr/bin/tail", "--lines", "100", str(self._directory / START_MESSAGES))
+        result = await self.run("/usr/bin/tail", "--lines", "100", str(self._directory / START_MESSAGES))
         await self.kill()
-        return self._start_fault or _reason_in(end.output) or "its messages are in the cluster log"
+        return self._start_fault or _reason_in(result.output) or "its messages are in the cluster log"
 
     async def misses_log(self) -> bool:
         """Return True if a starting standby keeps requesting WAL that its primary has removed."""
-        end = await self.run("/usr/bin/tail", "--lines", "40", str(self._directory / START_MESSAGES))
-        return end.output.count("has already been removed") >= 10  # a few are normal at a timeline switch
+        result = await self.run("/usr/bin/tail", "--lines", "40", str(self._directory / START_MESSAGES))
+        return result.output.count("has already been removed") >= 10  # a few are normal at a timeline switch
 
     async def query(self, *statements: str, kind: str = "", timeout_s: float = QUERY_TIMEOUT_S) -> list[Row]:
         """Execute statements, and return all their rows. Raise QueryFailed.
@@ -324,10 +324,10 @@ class Server:
 
     async def control_data(self) -> ControlData:
         """Run pg_controldata, and return its parsed output."""
-        end = await self.run("pg_controldata", self.settings.data_folder)
-        if end.exit_code != 0:
-            raise ResourceFailed(f"the state of the database cannot be read: {end.text}")
-        return read_control_data(end.output)
+        result = await self.run("pg_controldata", self.settings.data_folder)
+        if result.exit_code != 0:
+            raise ResourceFailed(f"the state of the database cannot be read: {result.text}")
+        return read_control_data(result.output)
 
     async def stop(self) -> bool:
         """Stop the server cleanly. Return False if it timed out and was killed.
@@ -339,15 +339,15 @@ class Server:
         self._runs = False
         self.disconnect(*self._sessions)
         try:
-            end = await self.run(*shell_command(STOP, f"{self._socket}.lock"))
-            refusal = "" if end.exit_code == 0 else end.text
+            result = await self.run(*shell_command(STOP, f"{self._socket}.lock"))
+            refusal = "" if result.exit_code == 0 else result.text
         except (HoldRefused, ResourceFailed) as problem:
             refusal = str(problem)
         if refusal:
             self._context.log(f"the main process of PostgreSQL cannot be reached: {refusal}", level="warning")
             await self.kill()
             return False
-        ended = within(self.settings.stop_limit_ms / 1000, self._wait_for_end())
+        ended = within(self.settings.stop_limit_ms / 1000, self._wait_for_exit())
         try:
             await wait_with_progress(self._context, "waiting until the replicas have everything", ended)
         except TimeoutError:
@@ -356,7 +356,7 @@ class Server:
             await self.kill()
         return True
 
-    async def _wait_for_end(self) -> None:
+    async def _wait_for_exit(self) -> None:
         waited_s = 0.0
         while not self._ended.is_set():
             try:
@@ -364,9 +364,9 @@ class Server:
                     await self._ended.wait()
             except TimeoutError:
                 with contextlib.suppress(HoldRefused, ResourceFailed):  # the stop then only takes longer
-                    await self.run(*shell_command(END_SILENT_CLIENTS, f"{self._socket}.lock", self.program))
+                    await self.run(*shell_command(KILL_SILENT_CLIENTS, f"{self._socket}.lock", self.program))
                     if waited_s >= ARCHIVER_S:
-                        await self.run(*shell_command(END_ARCHIVER, self.settings.data_folder))
+                        await self.run(*shell_command(KILL_ARCHIVER, self.settings.data_folder))
                     elif (await self.control_data()).is_shut_down:
                         waited_s += SILENT_CLIENTS_S
 

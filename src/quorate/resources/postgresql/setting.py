@@ -27,16 +27,16 @@ from quorate.resources.postgresql.logins import Logins
 from quorate.resources.postgresql.server import Server
 from quorate.resources.postgresql.session import QueryFailed, QueryRefused
 from quorate.resources.postgresql.statements import (
+    AWAIT_NO_SYNC_SENDERS,
     COMMIT,
-    END_FORMER_SETTING,
+    FLUSH_LSN,
     HELD_BACK,
     LOADED,
-    LOG_END,
     NO_TRANSACTION_LIMIT,
     OVERRIDES,
     RELOAD,
     WAIT_FOR_OTHERS,
-    end_untrusted_replicas,
+    terminate_untrusted_replicas,
 )
 from quorate.resources.postgresql.tls import CA_FILE, CERTIFICATE, RECEIVER_CERTIFICATE
 from quorate.runtime.shell_scripts import read_script, shell_command
@@ -145,7 +145,7 @@ class LoadedSetting:
     async def load_credentials(self) -> None:
         """Reload renewed credentials, and terminate the sessions that use previous ones. Raise QueryFailed."""
         await self.write_credentials()
-        for address, _ in await self._server.query(end_untrusted_replicas(self._logins.credentials.issuers)):
+        for address, _ in await self._server.query(terminate_untrusted_replicas(self._logins.credentials.issuers)):
             self._context.log(f"ending the replication to {address}: it has no valid certificate", level="warning")
         if (wanted := await self._logins_in_files()) != self._loaded_logins:
             try:
@@ -172,7 +172,7 @@ class LoadedSetting:
             await self.load(nobody)
         await self._server.query(*statements)
         await self._see_a_commit_wait()
-        ((end,),) = await self._server.query(END_FORMER_SETTING, LOG_END)
+        ((end,),) = await self._server.query(AWAIT_NO_SYNC_SENDERS, FLUSH_LSN)
         return int(end)
 
     async def _see_a_commit_wait(self) -> None:

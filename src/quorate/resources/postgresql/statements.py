@@ -50,7 +50,7 @@ PERFORM pg_sleep(0.003);
 END LOOP; END $$"""
 """Waits up to 0.3 s for the server to be promoted."""
 
-END_READERS: Final = f"""DO $$ BEGIN
+TERMINATE_READERS: Final = f"""DO $$ BEGIN
 FOR attempt IN 1..1000 LOOP
     PERFORM pg_stat_clear_snapshot();
     PERFORM pg_terminate_backend(pid) FROM pg_stat_activity
@@ -71,7 +71,7 @@ AND pid <> pg_backend_pid() AND EXISTS (SELECT FROM pg_stat_activity WHERE backe
 RELEASE_REPLAY: Final = f"DO $$ BEGIN {_RELEASE_REPLAY} END $$"
 """Lets a standby replay the rest of its WAL: resumes replay, and terminates all clients if one of them blocks it."""
 
-END_RECEIVER: Final = f"""DO $$ BEGIN
+AWAIT_RECEIVER_EXIT: Final = f"""DO $$ BEGIN
 FOR attempt IN 1..1000 LOOP
     {_RELEASE_REPLAY}
     IF NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'walreceiver') THEN RETURN; END IF;
@@ -122,7 +122,7 @@ _SESSIONS_OF_REPLICAS: Final = f"""pg_stat_activity JOIN pg_stat_ssl USING (pid)
 WHERE usename = '{ROLE}' AND client_addr IS NOT NULL"""
 
 
-def end_untrusted_replicas(issuers: tuple[str, ...]) -> str:
+def terminate_untrusted_replicas(issuers: tuple[str, ...]) -> str:
     """Return the statement that terminates standby sessions whose certificate is not signed by one of these CAs.
 
     PostgreSQL checks a certificate only at login, so an evicted node would keep receiving all WAL.
@@ -132,7 +132,7 @@ def end_untrusted_replicas(issuers: tuple[str, ...]) -> str:
 AND coalesce(issuer_dn, '') NOT IN ({names})"""  # noqa: S608 - the names are quoted
 
 
-END_FALSE_STANDBYS: Final = f"""SELECT usename, coalesce(host(client_addr), 'this node'),
+TERMINATE_IMPOSTORS: Final = f"""SELECT usename, coalesce(host(client_addr), 'this node'),
 coalesce(greatest(flush_lsn, replay_lsn) - '0/0', 0), pg_terminate_backend(pid, 1000)
 FROM pg_stat_replication WHERE sync_priority > 0 AND usename IS DISTINCT FROM '{ROLE}'"""  # noqa: S608 - our own words
 """Terminates other users' sessions that count as synchronous standbys. Returns each user, address and confirmed LSN.
@@ -163,7 +163,7 @@ WAIT_FOR_OTHERS: Final = "SET synchronous_commit = on; SET client_min_messages =
 
 COMMIT: Final = "DO $$ BEGIN PERFORM pg_logical_emit_message(true, 'quorate', ''); COMMIT; END $$"
 
-END_FORMER_SETTING: Final = """DO $$ BEGIN
+AWAIT_NO_SYNC_SENDERS: Final = """DO $$ BEGIN
 WHILE EXISTS (SELECT FROM pg_stat_get_wal_senders() WHERE sync_priority > 0) LOOP PERFORM pg_sleep(0.001); END LOOP;
 END $$"""
 """Waits until no WAL sender treats its standby as synchronous.
@@ -171,7 +171,7 @@ END $$"""
 Each WAL sender reloads the configuration in its own time, and until then would acknowledge under the previous
 setting."""
 
-LOG_END: Final = "SELECT pg_current_wal_flush_lsn() - '0/0'"
+FLUSH_LSN: Final = "SELECT pg_current_wal_flush_lsn() - '0/0'"
 
 
 def wait_for_members(members: tuple[str, ...], num_sync: int, place: int) -> tuple[str, str]:

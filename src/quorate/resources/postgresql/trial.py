@@ -112,8 +112,8 @@ async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...
         program = ChildProgram(
             as_user, timeout_s=TIMEOUT_S, errors="in output", environment=environment | variables, directory="/"
         )
-        end = await program.run()
-        return end.status == 0, end.output.decode(errors="replace")
+        result = await program.run()
+        return result.status == 0, result.output.decode(errors="replace")
 
     fault = static_errors(settings) or fault_in((await run(*argv))[1])
     if settings.initdb_options and not fault:  # with --show, initdb only parses its options

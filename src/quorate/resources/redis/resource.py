@@ -50,7 +50,7 @@ class Redis(ReplicatedType):
     @override
     async def open(self) -> None:
         """Prepare this instance. Nothing runs yet."""
-        self._server = Server(self.context, self.read_settings(Settings), self._on_end)
+        self._server = Server(self.context, self.read_settings(Settings), self._on_exit)
         self._changeover = Changeover(self._server)
         self._access_problem = ""
         """Why the running server does not have the current credentials, or "" if it does."""
@@ -153,7 +153,7 @@ class Redis(ReplicatedType):
         self._stands_by = True
         if primary == self._followed:
             return
-        await self._server.end_script()
+        await self._server.kill_script()
         is_unknown = self._followed is None and NO_STATE in self._server.refusal
         if is_unknown and "keys=" in await self._send("INFO", "keyspace"):
             await self._refuse_overwrite()
@@ -246,7 +246,7 @@ class Redis(ReplicatedType):
         """Return the running server's state, after undoing client commands that would prevent a failover."""
         state = await self._server.state()
         if state is None and self._stands_by and self._followed is None:
-            await self._server.end_script()
+            await self._server.kill_script()
         elif state is not None and self._stands_by and not state.is_replica:
             self.context.log("undoing REPLICAOF NO ONE, because the cluster chooses the primary", level="warning")
             await self._send_primary(self._followed)
@@ -395,7 +395,7 @@ class Redis(ReplicatedType):
         with _as_failure():
             return await self._server.send(*command)
 
-    def _on_end(self) -> None:
+    def _on_exit(self) -> None:
         self._stopped_at = None
         if self._is_primary:
             self.context.report_failure("general", "Redis has exited; its messages are in the cluster log")

@@ -100,10 +100,10 @@ class Server:
         return await self._has_any(directory, "appendonlydir", "dump.rdb")
 
     async def _has_any(self, directory: str, *names: str) -> bool:
-        end = await self._call(shell_command(HAS_ANY, directory, *names))
+        result = await self._call(shell_command(HAS_ANY, directory, *names))
         if not self._runs:
             await self.kill()
-        return end.exit_code == 0
+        return result.exit_code == 0
 
     async def needs_restart(self, wanted: Settings) -> bool:
         """Return True if the running server must restart to use these properties and the current password."""
@@ -131,9 +131,9 @@ class Server:
         self._credentials = credentials = await self._current_credentials()
         await self.files.write(self.settings.user, credentials, self._own_password)
         argv = shell_command(START, self.settings.data_folder, DROPPED)
-        end = await self._call(argv, CONFIGURATION=self._configuration(credentials))
-        if end.exit_code != 0:
-            raise ResourceFailed(f"Redis was not started: {end.text}")
+        result = await self._call(argv, CONFIGURATION=self._configuration(credentials))
+        if result.exit_code != 0:
+            raise ResourceFailed(f"Redis was not started: {result.text}")
         assert self._sandbox is not None
         self._runs = self._sandbox.running
         self._ended.clear()  # the sandbox was also empty after the preparation
@@ -149,21 +149,21 @@ class Server:
 
     async def _prepare(self) -> bool:
         """Check the binaries and the data directory. Return True if the data are secured. New data always are."""
-        end = await self._call(shell_command(PREPARE, self.settings.data_folder))
-        if end.exit_code == NO_TLS:
+        result = await self._call(shell_command(PREPARE, self.settings.data_folder))
+        if result.exit_code == NO_TLS:
             raise CannotComeOnlineHere(
                 "Redis on this node was built without TLS, which its replicas need; build it with BUILD_TLS=yes, or: "
                 + install_step("redis-server")
             )
-        if end.exit_code == FOREIGN_FILES:
+        if result.exit_code == FOREIGN_FILES:
             directory = self.settings.data_folder
             raise CannotComeOnlineHere(
                 f"{directory} has files, but no append-only file of Redis; to use a dump.rdb, start its previous server, "
                 "and run CONFIG SET appendonly yes; otherwise set data_folder to an empty directory"
             )
-        if end.exit_code not in {0, NOT_SECURED}:
-            raise ResourceFailed(f"Redis was not started: {end.text}")
-        return end.exit_code == 0
+        if result.exit_code not in {0, NOT_SECURED}:
+            raise ResourceFailed(f"Redis was not started: {result.text}")
+        return result.exit_code == 0
 
     async def _wait_until_ready(self) -> None:
         interval_s = INTERVAL_S
@@ -233,9 +233,9 @@ class Server:
             await self.follow(None)
         await self.send("ACL", "SETUSER", "default", *(f"-{command}" for command in REPLICATION))
         await self.send("CLIENT", "KILL", "TYPE", "replica", "USER", "default")
-        end = await self._call(shell_command(NOTE_SECURED, self.settings.data_folder))
-        if end.exit_code != 0:
-            raise CommandFailed(end.text)
+        result = await self._call(shell_command(NOTE_SECURED, self.settings.data_folder))
+        if result.exit_code != 0:
+            raise CommandFailed(result.text)
         self.is_secured = True
 
     async def follow(self, address: str | None, *, plain: bool = False) -> None:
@@ -273,10 +273,10 @@ class Server:
 
     async def _run_client(self, arguments: tuple[str, ...], password: str, secret: str = "") -> str:
         call = shell_command(SEND, self.settings.data_folder, *arguments)
-        end = await self._call(call, REDISCLI_AUTH=password, LAST_WORD=secret)
-        if end.exit_code != 0:
-            raise CommandFailed(end.text)
-        return end.output
+        result = await self._call(call, REDISCLI_AUTH=password, LAST_WORD=secret)
+        if result.exit_code != 0:
+            raise CommandFailed(result.text)
+        return result.output
 
     async def state(self) -> RedisState | None:
         """Return the state of the data, or None if there are none yet or the server does not respond."""
@@ -300,8 +300,8 @@ class Server:
             return None
         self._known = state
         if state.data != self._noted:
-            end = await self._call(shell_command(NOTE_IDENTITY, self.settings.data_folder, state.data))
-            self._noted = state.data if end.exit_code == 0 else ""
+            result = await self._call(shell_command(NOTE_IDENTITY, self.settings.data_folder, state.data))
+            self._noted = state.data if result.exit_code == 0 else ""
         return state
 
     async def _lost_state(self) -> RedisState | None:
@@ -321,7 +321,7 @@ class Server:
             finally:
                 await self.send("CONFIG", "SET", *limits)
 
-    async def end_script(self) -> None:
+    async def kill_script(self) -> None:
         """Query the state, and kill a client's script if it makes Redis reply BUSY to all commands."""
         for _ in range(KILL_ATTEMPTS):  # a script stops shortly after the reply
             if await self.state() is not None or not self.refusal.startswith("BUSY"):

@@ -29,20 +29,20 @@ _NUMBERS: Final = {
     34: 1,  # socket-check-timeout: tenths of a second that each new connection waits
 }
 
-Ends = tuple[str, str, int]
+Endpoints = tuple[str, str, int]
 """The local address, the peer's address, and the port of both."""
 
 
-def connect(resource: str, ends: Ends, secret: str, *, gives_up_changes: bool) -> None:
+def connect(resource: str, endpoints: Endpoints, secret: str, *, gives_up_changes: bool) -> None:
     """Start connecting a DRBD resource to its peer. Raises OSError."""
     numbers = (attribute(kind, struct.pack("=I", value)) for kind, value in _NUMBERS.items())
     settings = (text(_SECRET, secret), text(_HASH, "sha256"), attribute(_DISCARD_MY_DATA, bytes([gives_up_changes])))
-    _order(_CONNECT, text(_RESOURCE, resource) + _addresses(ends), b"".join((*settings, *numbers)))
+    _order(_CONNECT, text(_RESOURCE, resource) + _addresses(endpoints), b"".join((*settings, *numbers)))
 
 
-def change_secret(ends: Ends, secret: str) -> None:
+def change_secret(endpoints: Endpoints, secret: str) -> None:
     """Change the shared secret for a connection's next connection attempt. Raises OSError."""
-    _order(_CHANGE_CONNECTION, _addresses(ends), text(_SECRET, secret))
+    _order(_CHANGE_CONNECTION, _addresses(endpoints), text(_SECRET, secret))
 
 
 def _order(command: int, context: bytes, settings: bytes) -> None:
@@ -64,11 +64,13 @@ def _request(kernel: socket.socket, family: int, command: int, body: bytes) -> b
     return response.body[4:]
 
 
-def _addresses(ends: Ends) -> bytes:
+def _addresses(endpoints: Endpoints) -> bytes:
     def socket_address(written: str) -> bytes:
-        address, port = ipaddress.ip_address(written), struct.pack("!H", ends[2])
+        address, port = ipaddress.ip_address(written), struct.pack("!H", endpoints[2])
         if address.version == 4:
             return struct.pack("=H2s4s8x", socket.AF_INET, port, address.packed)
         return struct.pack("=H2s4x16s4x", socket.AF_INET6, port, address.packed)
 
-    return attribute(_OWN_ADDRESS, socket_address(ends[0])) + attribute(_PEER_ADDRESS, socket_address(ends[1]))
+    return attribute(_OWN_ADDRESS, socket_address(endpoints[0])) + attribute(
+        _PEER_ADDRESS, socket_address(endpoints[1])
+    )

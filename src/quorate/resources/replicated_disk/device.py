@@ -57,7 +57,7 @@ class Device(Protocol):
         """Bring the device up as an unconnected Secondary. The device must be down."""
         ...
 
-    async def end(self) -> None:
+    async def down(self) -> None:
         """Take the device down. If it is in use, kill its users and make all further I/O fail."""
         ...
 

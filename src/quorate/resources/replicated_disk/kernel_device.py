@@ -56,7 +56,7 @@ class KernelDevice(Device):
         self._context, self._current_settings, self._note = context, settings, note
         self._used: Settings | None = None
         """The properties with which this object brought the device up. None while it is down."""
-        self._ends: connection.Ends = ("", "", 0)
+        self._endpoints: connection.Endpoints = ("", "", 0)
 
     @property
     def _settings(self) -> Settings:
@@ -165,7 +165,7 @@ class KernelDevice(Device):
             rates = (f"--c-max-rate={settings.copy_rate_mib}M", f"--c-min-rate={settings.copy_rate_mib * 100}K")
             await self._long(drbd.SETUP, "attach", self._minor, disk, disk, "internal", *DISK, *rates)
         except Exception:
-            await self.end()
+            await self.down()
             raise
         (self._marks / drbd.ENDED).unlink()
         warn = partial(self._context.log, level="warning")
@@ -192,7 +192,7 @@ class KernelDevice(Device):
     async def _remove_leftover(self) -> None:
         """Remove any leftover of this resource's device, such as one that was forced down while in use."""
         if self._is_own():
-            await self.end()
+            await self.down()
             if (left := drbd.read_status(self._settings.minor)) is not None:
                 if drbd.is_given_up(self._settings.minor, left):
                     raise ResourceFailed(f"{self._settings.device} still hangs; drain this node, and reboot it")
@@ -206,7 +206,7 @@ class KernelDevice(Device):
         return False
 
     @override
-    async def end(self) -> None:
+    async def down(self) -> None:
         if self._is_own():
             await self._context.mounts.end_replicated_disk(self._settings.minor)
             if drbd.read_status(self._settings.minor) is None and not (self._marks / FAILED).exists():
@@ -217,12 +217,12 @@ class KernelDevice(Device):
     async def connect(self, own: str, peer: str, port: int, secret: str, *, gives_up_changes: bool = False) -> None:
         addresses = [f"ipv6:[{one}]:{port}" if ":" in one else f"ipv4:{one}:{port}" for one in (own, peer)]
         (self._marks / drbd.ADDRESSES).write_text(" ".join(addresses))
-        name, self._ends = drbd.resource_name(self._settings.minor), (own, peer, port)
-        await _in_kernel(partial(connection.connect, name, self._ends, secret, gives_up_changes=gives_up_changes))
+        name, self._endpoints = drbd.resource_name(self._settings.minor), (own, peer, port)
+        await _in_kernel(partial(connection.connect, name, self._endpoints, secret, gives_up_changes=gives_up_changes))
 
     @override
     async def replace_secret(self) -> None:
-        await _in_kernel(partial(connection.change_secret, self._ends, secrets.token_hex(16)))
+        await _in_kernel(partial(connection.change_secret, self._endpoints, secrets.token_hex(16)))
 
     @override
     async def disconnect(self) -> None:
@@ -328,11 +328,11 @@ async def run(*argv: str, timeout_s: float = PROGRAM_TIMEOUT_S) -> str:
     """Run a system program, and return its output. Raises ResourceProblem."""
     program, path = Path(argv[0]).name, {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     try:
-        ended = await ChildProgram(argv, timeout_s=timeout_s, environment=path, must_die=True).run()
+        result = await ChildProgram(argv, timeout_s=timeout_s, environment=path, must_die=True).run()
     except FileNotFoundError:
         package = {"mkfs.xfs": "xfsprogs", "mkfs.ext4": "e2fsprogs", "modprobe": "kmod"}.get(program, "drbd-utils")
         raise CannotComeOnlineHere(f"the program {program} is missing: {install_step(package)}") from None
-    if ended.status != 0:
-        said = " ".join(ended.errors.decode(errors="replace").split()) or ended.summary
+    if result.status != 0:
+        said = " ".join(result.errors.decode(errors="replace").split()) or result.summary
         raise ResourceFailed(f"{program} {argv[1]} has failed: {said}")
-    return ended.output.decode(errors="replace")
+    return result.output.decode(errors="replace")

@@ -120,7 +120,7 @@ class DiskReplica(ReplicatedType):
         if status is not None and not status.has_disk:
             await self._note_failed_disk(status)
         self._leads = self._offer = None
-        await self.device.end()
+        await self.device.down()
         self._is_alone = False  # only now: until the device is down, a second call must know it is the only copy
 
     # ---------------------------------------------------------------- the connection

@@ -85,7 +85,7 @@ class ReplicatedDisk(DiskStandby):
                     await device.format(settings.file_system)
                 await self._demote()
             finally:
-                await device.end()
+                await device.down()
         await device.write_note(BEGINNING)
 
     # ---------------------------------------------------------------- the primary

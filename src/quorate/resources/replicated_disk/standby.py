@@ -101,7 +101,7 @@ class DiskStandby(DiskReplica):
         if (invitation := self._invitation_from(primary)) is None or invitation.ancestry is None:
             return
         if invitation != self._offer:
-            await device.end()
+            await device.down()
             settings, content = self.read_settings(Settings), await device.content()
             self._identity = self._pair.identity
             source = Metadata(ancestry=invitation.ancestry, size_bytes=invitation.size_bytes, identity=self._identity)

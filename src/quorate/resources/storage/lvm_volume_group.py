@@ -243,23 +243,23 @@ class LvmVolumeGroup(ResourceType):
         return True
 
     async def _read(self, group: str) -> _Report:
-        end = await self._call(*REPORT, group)
-        if end.exit_code == PROGRAM_MISSING:
+        result = await self._call(*REPORT, group)
+        if result.exit_code == PROGRAM_MISSING:
             raise CannotComeOnlineHere(f"the program lvm is missing on this node: {install_step('lvm2')}")
-        if end.exit_code:
+        if result.exit_code:
             raise MissingForNow(
                 f"this node cannot read the volume group {group}. To see the reason, run: vgs --foreign {group}"
             )
-        return msgspec.json.decode(end.output, type=_FullReport).report[0]
+        return msgspec.json.decode(result.output, type=_FullReport).report[0]
 
     async def _change(self, command: Literal["vgchange", "lvchange"], *arguments: str, previous_id: str = "") -> None:
         """Run an LVM command under this node's system ID. Raise ResourceFailed."""
         settings = f'global/system_id_source="lvmlocal" local/system_id="{self._own_id}" activation/monitoring=0'
         if previous_id:
             settings += f' local/extra_system_ids=["{previous_id}"]'
-        end = await self._call(command, "--config", settings, *arguments, with_errors=True)
-        if end.exit_code != 0:
-            raise ResourceFailed(f"{command} {' '.join(arguments)} {end.words}: {' '.join(end.output.split())}")
+        result = await self._call(command, "--config", settings, *arguments, with_errors=True)
+        if result.exit_code != 0:
+            raise ResourceFailed(f"{command} {' '.join(arguments)} {result.words}: {' '.join(result.output.split())}")
 
     async def _call(self, *arguments: str, with_errors: bool = False) -> CallEnd:
         """Run LVM in a temporary sandbox, which is killed if the lease expires."""

@@ -122,14 +122,14 @@ class FileShare(SandboxedService):
         await self._open_sandbox()
         assert self._sandbox is not None
         try:
-            end = await self._sandbox.call(program, limit_ms=START_TIMEOUT_MS)
+            result = await self._sandbox.call(program, limit_ms=START_TIMEOUT_MS)
         except CannotStart as problem:
             raise ResourceFailed(str(problem)) from problem
-        if end.exit_code == PROGRAM_MISSING:
+        if result.exit_code == PROGRAM_MISSING:
             missing = f"the program {command[0]} is missing on this node: {install_step(*self.packages)}"
             raise CannotComeOnlineHere(missing)
-        if end.exit_code != 0:
-            raise ResourceFailed(f"the server was not started: {end.text}")
+        if result.exit_code != 0:
+            raise ResourceFailed(f"the server was not started: {result.text}")
         await self._ports.wait_until_listening(self._sandbox)
         self._left_processes = True
 

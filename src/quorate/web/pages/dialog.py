@@ -30,7 +30,7 @@ from quorate.web.pages.settings import (
 )
 
 Form = Mapping[str, str]
-ENDS_NODE: Final = frozenset(("stop", "restart", "evict"))
+NODE_STOP_VERBS: Final = frozenset(("stop", "restart", "evict"))
 MOVE_BACK: Final = "move-back"
 """The action that moves several groups back to their previous nodes."""
 SETTING: Final = "set:"
@@ -138,7 +138,9 @@ def _act(here: str, kind: Kind, name: str, verb: str, action: Action, summary: C
         query={**action.query, **(action.override_query if form.get(OVERRIDE) else {})},
         fields=chosen,
         kept={OVERRIDE: "yes"} if form.get(OVERRIDE) else {},
-        note=f"{action.note}{_votes_left(summary, name)}" if kind == "nodes" and verb in ENDS_NODE else action.note,
+        note=f"{action.note}{_votes_left(summary, name)}"
+        if kind == "nodes" and verb in NODE_STOP_VERBS
+        else action.note,
         role=action.role,
         typed_name=name if action.is_final else "",
         ends_object=action.ends_object,

@@ -44,9 +44,9 @@ class ConfirmsTooEarly(Lease):
     """Broken rule: the sentinel confirms that all resources have ended as soon as it begins to end them."""
 
     @override
-    def _end(self, reason: str, now: float) -> tuple[Effect, ...]:
+    def _revoke(self, reason: str, now: float) -> tuple[Effect, ...]:
         self.ended = self.order.incarnation
-        return super()._end(reason, now)
+        return super()._revoke(reason, now)
 
 
 class KeepsReleasedRole(Lease):

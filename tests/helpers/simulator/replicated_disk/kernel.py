@@ -319,7 +319,7 @@ class FakeDevice(Device):
         self.disk.change(size_bytes=Content(size_bytes=SIZE_BYTES).usable_bytes)
 
     @override
-    async def end(self) -> None:
+    async def down(self) -> None:
         await Turn()
         self.abort()
 

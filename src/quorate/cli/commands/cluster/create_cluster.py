@@ -163,7 +163,7 @@ def _on_machines(
 ) -> None:
     from quorate.cli.cluster_setup import ClusterSetup, StepFailed
     from quorate.model.problems import Refused, error
-    from quorate.runtime.child_programs import ChildProgram, Ended
+    from quorate.runtime.child_programs import ChildProgram, ProgramResult
 
     proposal = _checked_proposal(options, hosts, ssh)
     if any(not node.is_node for node in proposal.nodes) and not is_confirmed:
@@ -172,12 +172,12 @@ def _on_machines(
             raise Refused([error("setup_not_confirmed")])
     logins = {machine_of(host): host for host in hosts}
 
-    def run(machine: str, words: Sequence[str], given: bytes) -> Ended:
+    def run(machine: str, words: Sequence[str], given: bytes) -> ProgramResult:
         try:
             command, environment = ssh.on(logins[machine], words), callers_environment()
             return ChildProgram(command, timeout_s=STEP_TIMEOUT_S, input=given, environment=environment).run_blocking()
         except OSError as problem:
-            return Ended(None, b"", b"", str(problem))
+            return ProgramResult(None, b"", b"", str(problem))
 
     first = [
         *("--profile", options.profile),

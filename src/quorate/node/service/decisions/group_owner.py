@@ -130,10 +130,10 @@ class GroupOwner:
         self.due.pop(group, None)
         known = self._view.assignments.get(group)
         if known is None:
-            return self._end_foreign_group(group, end=True)
+            return self._terminate_foreign_group(group, end=True)
         assignment = known.record
         if assignment.owner != self.node or assignment.incarnation != incarnation:
-            return self._end_foreign_group(group, end=up and assignment.owner != self.node)
+            return self._terminate_foreign_group(group, end=up and assignment.owner != self.node)
         self.lease_missed = self.lease_missed or not lease_valid
         run = self._run_of(group)
         if not run.begun:
@@ -284,7 +284,7 @@ class GroupOwner:
             del self._transient_until[group]
             self._pending_status[group] = status
 
-    def _end_foreign_group(self, group: str, *, end: bool) -> list[Output]:
+    def _terminate_foreign_group(self, group: str, *, end: bool) -> list[Output]:
         """Terminate what still runs here of a group that was deleted or belongs to another node."""
         self.stuck_groups.pop(group, None)
         run = self.runs.get(group)

@@ -28,7 +28,7 @@ class PrimaryLog(LocalValue, kw_only=True):
     data: str
     history: History
     history_text: str
-    end: int
+    flush_lsn: int
     file_bytes: int
     waiting: frozenset[str]
     """The WAL segments that the server's own archiver has yet to archive."""
@@ -41,7 +41,7 @@ def read_log(row: Row) -> PrimaryLog:
         data=data,
         history=read_history(int(timeline, 16), history),
         history_text=history,
-        end=int(end),
+        flush_lsn=int(end),
         file_bytes=int(file_bytes),
         waiting=frozenset(waiting.split()),
     )
@@ -83,13 +83,15 @@ async def add_history_files(repository: Repository, database: Database, log: Pri
 async def fill_gaps(repository: Repository, log: PrimaryLog, backup: Backup) -> list[str]:
     """Archive the WAL segments that are missing since a backup. Return those that this node no longer has."""
     lost = list[str]()
-    needed = (name for name in log.history.files(backup.begin, log.end, log.file_bytes) if name not in log.waiting)
+    needed = (
+        name for name in log.history.files(backup.begin, log.flush_lsn, log.file_bytes) if name not in log.waiting
+    )
     for directory, names in groupby(needed, lambda name: name[:16]):
         archived = {name[:24] for name in await repository.archived(backup.database, directory) if name[24:25] == "-"}
         for name in sorted({*names} - archived):
             arguments = (repository.settings.data_folder, name, str(begin_of(name, log.file_bytes)))
-            end = await repository.shell(PUSH, repository.starter, *arguments)
-            if end.exit_code not in {0, GONE}:
-                raise ResourceFailed(f"{name} cannot be archived: {end.text}")
-            lost += [name] * (end.exit_code == GONE)
+            result = await repository.shell(PUSH, repository.starter, *arguments)
+            if result.exit_code not in {0, GONE}:
+                raise ResourceFailed(f"{name} cannot be archived: {result.text}")
+            lost += [name] * (result.exit_code == GONE)
     return lost

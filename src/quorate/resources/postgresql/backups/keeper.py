@@ -246,7 +246,7 @@ class Keeper:
             return
         database, timeline = catalog.databases[-1], log.history.timeline
         newest = database.newest_file
-        is_ahead = newest[:8] == f"{timeline:08X}" and begin_of(newest, log.file_bytes) > log.end
+        is_ahead = newest[:8] == f"{timeline:08X}" and begin_of(newest, log.file_bytes) > log.flush_lsn
         has_moved = writer is not None and writer.timeline > (
             timeline if writer.origin == origin else origin.used_timeline
         )

@@ -110,10 +110,10 @@ class OtherData:
         await self.inspect(settings, directory)
         used = max(adoption.generation, (await self.origin(directory)).used_timeline)
         origin = Origin(number=adoption.number, used_timeline=used, given_up=adoption.given_up)
-        end = await self._server.run(*shell_command(WRITE_ORIGIN, directory, encode(origin).decode()))
+        result = await self._server.run(*shell_command(WRITE_ORIGIN, directory, encode(origin).decode()))
         await self._server.kill()
-        if end.exit_code != 0:
-            raise ResourceFailed(f"the user {settings.user} cannot write to {directory}: {end.text}")
+        if result.exit_code != 0:
+            raise ResourceFailed(f"the user {settings.user} cannot write to {directory}: {result.text}")
         if Path(directory) != Path(data):
             await self.on_disk(lambda: _swap(data, Path(directory).name, adoption.number))
         return used

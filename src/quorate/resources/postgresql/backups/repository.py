@@ -154,13 +154,15 @@ class Repository:
 
     async def run(self, *argv: str, limit_ms: int = SHORT_TIMEOUT_MS) -> str:
         """Run a pgBackRest command, and return its output."""
-        end = await self.shell(PACKED, self.starter, *argv, timeout_ms=limit_ms)
-        if end.exit_code != 0:
-            before, mark, error = end.text.partition("ERROR: ")
+        result = await self.shell(PACKED, self.starter, *argv, timeout_ms=limit_ms)
+        if result.exit_code != 0:
+            before, mark, error = result.text.partition("ERROR: ")
             is_missing = not mark and "pgbackrest" in before and "No such file" in before
             raise ResourceFailed("pgBackRest is not installed" if is_missing else f"pgBackRest: {error or before}")
         try:
-            return zlib.decompressobj(31).decompress(base64.b64decode(end.output), MAX_BYTES).decode(errors="replace")
+            return (
+                zlib.decompressobj(31).decompress(base64.b64decode(result.output), MAX_BYTES).decode(errors="replace")
+            )
         except (ValueError, zlib.error) as problem:
             raise ResourceFailed("the response of pgBackRest is too long") from problem
 
@@ -231,9 +233,9 @@ class Repository:
 
     async def put(self, name: str, text: str) -> None:
         """Write a file into the archive of the current database."""
-        end = await self.shell(PUT, self.starter, name, text)
-        if end.exit_code != 0:
-            raise ResourceFailed(f"{name} cannot be archived: {end.text}")
+        result = await self.shell(PUT, self.starter, name, text)
+        if result.exit_code != 0:
+            raise ResourceFailed(f"{name} cannot be archived: {result.text}")
 
     async def _text(self, database: Database, name: str) -> str | None:
         return await self._read("repo-get", database, name) if name in await self.archived(database) else None

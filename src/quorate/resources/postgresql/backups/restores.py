@@ -149,9 +149,9 @@ class Restores:
         writer = await self._repository.writer(catalog)
         archived = [one for database in catalog.databases for one in await self._repository.timelines(database)]
         origin = Origin(used_timeline=max(timeline, writer.timeline if writer is not None else 0, *archived))
-        end = await self._repository.shell(WRITE_ORIGIN, directory, encode(origin).decode())
-        if end.exit_code != 0:
-            raise ResourceFailed(f"{directory} cannot be written: {end.text}")
+        result = await self._repository.shell(WRITE_ORIGIN, directory, encode(origin).decode())
+        if result.exit_code != 0:
+            raise ResourceFailed(f"{directory} cannot be written: {result.text}")
 
     async def seed_replica(
         self, record: BackupRecord, primary: PrimaryState, *, only_present_timeline: bool
