@@ -37,7 +37,7 @@ def formation(profile: str) -> tuple[Scenario, float, float]:
     directory = default_directory(LAB)
     if directory.exists():
         clear(directory)
-    scenario = Scenario(Lab.make(LAB, 3, profile, namespaces=True), lambda _: None)
+    scenario = Scenario(Lab.create(LAB, 3, profile, namespaces=True), lambda _: None)
     began_s = boot_time_s()
     scenario.bring_up()
     scenario.allow_repeated_failures()

@@ -153,7 +153,7 @@ def addresses_s(count: int) -> float:
     directory = default_directory(LAB)
     if directory.exists():
         clear(directory)
-    scenario = Scenario(Lab.make(LAB, 3, "fast", namespaces=True), lambda _: None)
+    scenario = Scenario(Lab.create(LAB, 3, "fast", namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
         scenario.allow_repeated_failures()

@@ -110,7 +110,7 @@ def measure(scenario: Scenario, groups: int, runs: int, profile: str) -> None:
     directory = scenario.lab.directory
     scenario.bring_up()
     scenario.allow_repeated_failures()
-    scenario.make_group(failback=False)
+    scenario.create_group(failback=False)
     many_groups.create(scenario, groups)
     for viewer, sent in FLOODS.items():
         scenario.cli(1, "user", "certificate", viewer, "--role", "viewer", "--directory", str(directory / viewer))
@@ -140,7 +140,7 @@ def main() -> None:
     directory = default_directory(LAB)
     if directory.exists():
         clear(directory)
-    scenario = Scenario(Lab.make(LAB, 3, chosen.profile, namespaces=True), lambda _: None)
+    scenario = Scenario(Lab.create(LAB, 3, chosen.profile, namespaces=True), lambda _: None)
     try:
         measure(scenario, chosen.groups, chosen.runs, chosen.profile)
     finally:

@@ -93,9 +93,9 @@ def main() -> None:
     if directory.exists():
         clear(directory)
     try:
-        scenario = Scenario(Lab.make(LAB, 3, options.profile, namespaces=True), lambda _: None)
+        scenario = Scenario(Lab.create(LAB, 3, options.profile, namespaces=True), lambda _: None)
         scenario.bring_up()
-        scenario.make_group()
+        scenario.create_group()
         time.sleep(CALMING_S)
         profile, roles = options.profile, processes_by_role(processes(scenario, "node3")[0])
         percent = cpu_percents({**roles, **{n: processes(scenario, n)[0] for n in NODES}}, options.seconds)

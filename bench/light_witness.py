@@ -40,13 +40,13 @@ def measure(profile: str, runs: int, *, owner: bool) -> tuple[list[float], int]:
     directory = default_directory(LAB)
     if directory.exists():
         clear(directory)
-    scenario = Scenario(Lab.make(LAB, 2, profile, namespaces=True, quorum="share"), lambda _: None)
+    scenario = Scenario(Lab.create(LAB, 2, profile, namespaces=True, quorum="share"), lambda _: None)
     found: list[float] = []
     both = 0
     try:
         scenario.bring_up()
         scenario.allow_repeated_failures()
-        scenario.make_group(failback=False)
+        scenario.create_group(failback=False)
         start_ms = server_start_ms()
         for _ in range(runs):
             home = scenario.owner().name

@@ -71,7 +71,7 @@ def main() -> None:
     directory = default_directory(LAB)
     if directory.exists():
         clear(directory)
-    scenario = Scenario(Lab.make(LAB, NODES, chosen.profile, namespaces=True), lambda _: None)
+    scenario = Scenario(Lab.create(LAB, NODES, chosen.profile, namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
         scenario.allow_repeated_failures()

@@ -61,7 +61,7 @@ def main() -> None:
     if directory.exists():
         clear(directory)
     try:
-        scenario = Scenario(Lab.make(LAB, 3, options.profile, namespaces=True), lambda _: None)
+        scenario = Scenario(Lab.create(LAB, 3, options.profile, namespaces=True), lambda _: None)
         scenario.bring_up()
         found = []
         for run in range(options.runs):

@@ -37,7 +37,7 @@ def machines(name: str) -> Iterator[Scenario]:
     directory = default_directory(name)
     clear(directory)
     try:
-        yield Scenario(Lab.make(name, len(NODES), "default", namespaces=True), lambda _: None)
+        yield Scenario(Lab.create(name, len(NODES), "default", namespaces=True), lambda _: None)
     finally:
         clear(directory)
 

@@ -43,10 +43,10 @@ class Bench:
         self.runs = runs
         self.profile = profile
         self.both = 0
-        self.scenario = Scenario(Lab.make(LAB, 3, profile, namespaces=True), lambda _: None)
+        self.scenario = Scenario(Lab.create(LAB, 3, profile, namespaces=True), lambda _: None)
         self.scenario.bring_up()
         self.scenario.allow_repeated_failures()
-        self.scenario.make_group()
+        self.scenario.create_group()
         self.start_ms = server_start_ms()
 
     def leader(self) -> str:

@@ -91,11 +91,11 @@ def measure(nodes: int, profile: str, seconds: float, loops: int) -> None:
         clear(directory)
     lease_s = PROFILES[profile].lease_s
     what = f"{nodes} nodes" if nodes > 1 else "one node alone"
-    scenario = Scenario(Lab.make(LAB, nodes, profile, namespaces=True), lambda _: None)
+    scenario = Scenario(Lab.create(LAB, nodes, profile, namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
         scenario.allow_repeated_failures()
-        scenario.make_group(f"node{min(nodes, 2)}", failback=False)
+        scenario.create_group(f"node{min(nodes, 2)}", failback=False)
         owner = scenario.owner().name
         time.sleep(2.0)
         logs = NodeLogs(directory)

@@ -111,12 +111,12 @@ class Soak:
         self.directory = default_directory(LAB)
         if self.directory.exists():
             clear(self.directory)
-        made = Lab.make(LAB, 2 if two else 3, profile, namespaces=True, quorum="directory" if two else "")
+        made = Lab.create(LAB, 2 if two else 3, profile, namespaces=True, quorum="directory" if two else "")
         self.scenario = Scenario(made, lambda _: None)
         self.lab = self.scenario.lab
         self.scenario.bring_up()
         self.scenario.allow_repeated_failures()
-        self.scenario.make_group(failback=False)  # a failback would interrupt the service on purpose
+        self.scenario.create_group(failback=False)  # a failback would interrupt the service on purpose
         bound_s = self.scenario.cli_json("status")["takeover_bound_s"]
         assert isinstance(bound_s, float)
         self.bound_ms = bound_s * 1000

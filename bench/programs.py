@@ -104,7 +104,7 @@ def main() -> None:
     directory = default_directory(LAB)
     if directory.exists():
         clear(directory)
-    scenario = Scenario(Lab.make(LAB, NODES, chosen.profile, namespaces=True), lambda _: None)
+    scenario = Scenario(Lab.create(LAB, NODES, chosen.profile, namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
         measure(scenario.lab, chosen.programs)

@@ -161,7 +161,7 @@ class Quorate(Database):
         directory = default_directory(LAB)
         if directory.exists():
             clear(directory)
-        super().__init__(Scenario(Lab.make(LAB, 3, profile, namespaces=True), lambda _: None), profile, runs, ADDRESS)
+        super().__init__(Scenario(Lab.create(LAB, 3, profile, namespaces=True), lambda _: None), profile, runs, ADDRESS)
         self._scenario.bring_up()
         self._scenario.allow_repeated_failures()
         cli = self._scenario.cli

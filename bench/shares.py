@@ -136,7 +136,7 @@ def main() -> None:
     directory = default_directory(LAB)
     if directory.exists():
         clear(directory)
-    scenario = Scenario(Lab.make(LAB, 2, options.profile, namespaces=True, quorum="directory"), lambda _: None)
+    scenario = Scenario(Lab.create(LAB, 2, options.profile, namespaces=True, quorum="directory"), lambda _: None)
     try:
         set_up(scenario, options.grace_s)
         owner = str(scenario.cli_json("group", "show", GROUP)["owner"])

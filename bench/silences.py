@@ -35,10 +35,10 @@ def new_cluster(profile: str, *, systemd: bool = False) -> Iterator[Cluster]:
     """Run three nodes, and a web server on one of them."""
     clear(default_directory(LAB))
     try:
-        scenario = Scenario(Lab.make(LAB, len(NODES), profile, namespaces=True, systemd=systemd), lambda _: None)
+        scenario = Scenario(Lab.create(LAB, len(NODES), profile, namespaces=True, systemd=systemd), lambda _: None)
         scenario.bring_up()
         scenario.allow_repeated_failures()
-        scenario.make_group()
+        scenario.create_group()
         yield Cluster(scenario)
     finally:
         clear(default_directory(LAB))

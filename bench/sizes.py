@@ -56,13 +56,13 @@ def cluster_of(nodes: int, profile: str) -> Iterator[Scenario]:
     """Run a cluster with one group."""
     clear(default_directory(LAB))
     try:
-        scenario = Scenario(Lab.make(LAB, nodes, profile, namespaces=True), lambda _: None)
+        scenario = Scenario(Lab.create(LAB, nodes, profile, namespaces=True), lambda _: None)
         scenario.bring_up()
         scenario.allow_repeated_failures()
         wait_for_idle_cpu()
         if nodes > 3:
             scenario.cli(1, "node", "set", f"node{nodes}", "weight=0")
-        scenario.make_group(failback=False)
+        scenario.create_group(failback=False)
         until_whole(scenario)
         yield scenario
     finally:

@@ -46,13 +46,13 @@ def real(profile: str, runs: int) -> tuple[list[float], int]:
     directory = default_directory(LAB)
     if directory.exists():
         clear(directory)
-    scenario = Scenario(Lab.make(LAB, 2, profile, namespaces=True, quorum="directory"), lambda _: None)
+    scenario = Scenario(Lab.create(LAB, 2, profile, namespaces=True, quorum="directory"), lambda _: None)
     found: list[float] = []
     both = 0
     try:
         scenario.bring_up()
         scenario.allow_repeated_failures()
-        scenario.make_group(failback=False)
+        scenario.create_group(failback=False)
         start_ms = server_start_ms()
         for _ in range(runs):
             owner = str(scenario.cli_json("quorum", "show")["holder"])

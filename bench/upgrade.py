@@ -50,11 +50,11 @@ def main() -> None:
     prefer_own_programs()
     directory = default_directory(LAB)
     clear(directory)
-    scenario = Scenario(Lab.make(LAB, NODES, given.profile, namespaces=True), lambda _: None)
+    scenario = Scenario(Lab.create(LAB, NODES, given.profile, namespaces=True), lambda _: None)
     times: list[float] = []
     try:
         scenario.bring_up()
-        scenario.make_group()
+        scenario.create_group()
         if not given.ordinary:
             os.sched_setscheduler(scenario.server_pid(scenario.owner()), os.SCHED_RR, os.sched_param(1))
         logs, leases = NodeLogs(directory), LeaseWatch(scenario.lab)

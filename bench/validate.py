@@ -7,7 +7,7 @@ import sys
 import time
 
 from figures import exit_status, report
-from quorate.core.validation.report import make_report
+from quorate.core.validation.report import build_report
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import default_directory
 from quorate.node.config.settings import Settings
@@ -25,13 +25,13 @@ def main() -> None:
     directory = default_directory(LAB)
     clear(directory)
     try:
-        lab = Lab.make(LAB, MACHINES, "fast", namespaces=True)
+        lab = Lab.create(LAB, MACHINES, "fast", namespaces=True)
         answer = python_module("quorate", "validate", "--answer")
         openings = {
             machine.name: run_command(lab.backend.command(machine, answer)) for machine in lab.plan.node_machines
         }
         began_s = time.perf_counter()
-        found = make_report(asyncio.run(measure_machines(openings, Settings(), print)), "now")
+        found = build_report(asyncio.run(measure_machines(openings, Settings(), print)), "now")
         taken_s = time.perf_counter() - began_s
     finally:
         clear(directory)

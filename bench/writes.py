@@ -120,7 +120,7 @@ def main() -> None:
     directory = default_directory(LAB)
     if directory.exists():
         clear(directory)
-    scenario = Scenario(Lab.make(LAB, 3, options.profile, namespaces=True), lambda _: None)
+    scenario = Scenario(Lab.create(LAB, 3, options.profile, namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
         scenario.cli(1, "group", "create", GROUP)

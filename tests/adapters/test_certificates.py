@@ -12,13 +12,13 @@ from quorate.certificates import read_certificate
 
 
 def signed_for(*places: str, common_name: str = "node1") -> bytes:
-    request = pki.make_request(pki.make_key(), common_name)
+    request = pki.create_csr(pki.generate_key(), common_name)
     certificate = pki.sign_node(pki.create_ca("authority"), request, common_name, places)
     return ssl.PEM_cert_to_DER_cert(certificate.decode())
 
 
 def test_public_key_and_expiry_are_those_that_were_signed() -> None:
-    request = pki.make_request(pki.make_key(), "anna")
+    request = pki.create_csr(pki.generate_key(), "anna")
     certificate = pki.sign_user(pki.create_ca("authority"), request, "anna", 2_000_000_000)
     read = read_certificate(ssl.PEM_cert_to_DER_cert(certificate.decode()))
     assert read.key_hash == pki.request_key_hash(request)

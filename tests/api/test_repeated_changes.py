@@ -14,7 +14,7 @@ from servers.rest_server import ME, SITE, Rest, codes, rest_server
 from quorate.api.routes import ROUTES, Route
 from quorate.model import keys
 from quorate.model.base import Value
-from quorate.model.change_id import make_change_id
+from quorate.model.change_id import create_change_id
 from quorate.model.enrolment import AuditRecord
 from quorate.schema.changes import SeveralChanges
 
@@ -31,7 +31,7 @@ async def rest(tmp_path: Path) -> AsyncIterator[Rest]:
 
 
 def change_id(rest: Rest, age_s: float = 0.0) -> str:
-    return make_change_id(rest.world.wall_time_s() - age_s, b"0123456789")
+    return create_change_id(rest.world.wall_time_s() - age_s, b"0123456789")
 
 
 SEVERAL = {"changes": [{"path": "/v1/groups", "body": {"name": "second"}}]}

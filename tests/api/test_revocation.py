@@ -143,7 +143,7 @@ async def test_change_that_ends_its_own_access_is_not_denied_if_its_answer_was_l
 async def test_unused_token_ends_with_the_access_of_its_author(rest: Rest, witness: bool, at_the_commit: bool) -> None:
     async with rest.remote("administrator") as ann:
         token = decode_token((await ann.post("/v1/tokens", json={"witness": witness})).json()["token"])
-    request = pki.make_request(pki.make_key(), "new").decode()
+    request = pki.create_csr(pki.generate_key(), "new").decode()
     body: dict[str, object] = {"secret": token.secret.hex(), "name": "new", "certificate_request": request}
     if witness:
         body |= {"release": RELEASE, "address": "127.0.1.9", "peer_port": 7422}

@@ -12,7 +12,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from servers.rest_server import codes
 
 from quorate.api.listeners.server import ApiServer
-from quorate.model.change_id import make_change_id
+from quorate.model.change_id import create_change_id
 
 APP = {"command_line": "/bin/sleep 9", "user": "root"}
 SERVICE: list[dict[str, Any]] = [
@@ -106,7 +106,7 @@ async def test_repeated_change_is_not_judged_by_its_preview_again(
     world: NodeInMemory, http: httpx2.AsyncClient
 ) -> None:
     seen = (await change(http, SERVICE, preview="true")).json()["preview"]["digest"]
-    given = {"if_preview": seen, "change_id": make_change_id(world.wall_time_s(), b"0123456789")}
+    given = {"if_preview": seen, "change_id": create_change_id(world.wall_time_s(), b"0123456789")}
     assert (await change(http, SERVICE, **given)).is_success
     assert (await change(http, SERVICE, **given)).json()["changed"]
 

@@ -253,7 +253,7 @@ async def test_session_from_a_link_ends_with_its_certificate_or_its_node(console
     certificate = UserCertificate(name="bob", role="viewer", issued_at=world.wall_time(), expires_s=now_s + 100)
     await world.put((f"{keys.USER}ab", certificate))
     caller, code = world.caller_with_key("ab"), sessions.hash_of("code")
-    await run(world, lambda view, context: sessions.make_link(view, caller, 1, code, context))
+    await run(world, lambda view, context: sessions.create_link(view, caller, 1, code, context))
     async with console.client(await console.session(code="code")) as http:
         bob = await console.session(code=(await http.post("/v1/sign-in-link")).json()["code"])
     root = await _root_session(console)

@@ -109,8 +109,8 @@ def write(directory: Path, certificate: bytes, key: bytes) -> Path:
 
 
 async def test_certificate_of_a_witness_host_is_refused_by_every_route(network: Network) -> None:
-    key = pki.make_key()
-    request = pki.make_request(key, "third").decode()
+    key = pki.generate_key()
+    request = pki.create_csr(key, "third").decode()
     certificate, _, _ = network.world.signer.witness_keys(request, "third", "10.77.9.9")
     await refused_everywhere(network, network.client(write(network.root / "third", certificate.encode(), key)))
 
@@ -123,8 +123,8 @@ async def test_certificate_signed_with_a_stolen_authority_key_is_refused_by_ever
     network: Network, authority: tuple[str, str]
 ) -> None:
     """An evicted machine keeps the keys of both authorities. The names in its certificates give no access."""
-    stolen, key = network.authority(*authority), pki.make_key()
-    request = pki.make_request(key, "node1")
+    stolen, key = network.authority(*authority), pki.generate_key()
+    request = pki.create_csr(key, "node1")
     as_node = pki.sign_node(stolen, request, "node1", ["127.0.0.1"])
     await refused_everywhere(network, network.client(write(network.root / "node", as_node, key)))
     as_user = pki.sign_user(stolen, request, "administrator", 4_000_000_000)
@@ -132,10 +132,8 @@ async def test_certificate_signed_with_a_stolen_authority_key_is_refused_by_ever
 
 
 async def test_certificate_of_a_foreign_authority_ends_the_connection(network: Network) -> None:
-    key = pki.make_key()
-    certificate = pki.sign_user(
-        pki.create_ca("test user authority"), pki.make_request(key, "eve"), "eve", 4_000_000_000
-    )
+    key = pki.generate_key()
+    certificate = pki.sign_user(pki.create_ca("test user authority"), pki.create_csr(key, "eve"), "eve", 4_000_000_000)
     async with network.client(write(network.root / "eve", certificate, key)) as http:
         with pytest.raises(httpx2.TransportError):
             await http.get("/v1/me")
@@ -173,7 +171,7 @@ async def test_person_has_only_so_many_certificates_that_one_change_can_revoke_t
     await issue_client_certificate(world, network.root / "ann", "ann", "administrator")
     record = UserCertificate(name="Bob", role="viewer", issued_at="", expires_s=int(world.now_s) + 10)
     await world.put(*((f"{keys.USER}{number}", record) for number in range(MAX_CERTIFICATES)))
-    body = {"name": "bob", "role": "viewer", "certificate_request": pki.make_request(pki.make_key(), "bob").decode()}
+    body = {"name": "bob", "role": "viewer", "certificate_request": pki.create_csr(pki.generate_key(), "bob").decode()}
     async with network.client(network.root / "ann") as http:
         assert "too_many_certificates" in (await http.post("/v1/users", json=body)).text
         world.now_s += 10
@@ -187,10 +185,10 @@ async def test_certificate_is_renewed_only_for_its_own_key(network: Network) -> 
     await issue_client_certificate(network.world, network.root / "ann", "ann", "viewer")
     key = (network.root / "ann" / "client.key").read_bytes()
     async with network.client(network.root / "ann") as ann:
-        other = pki.make_request(pki.make_key(), "ann").decode()
+        other = pki.create_csr(pki.generate_key(), "ann").decode()
         answer = await ann.post("/v1/me/certificate", json={"certificate_request": other})
         assert answer.json()["problems"][0]["code"] == "not_own_certificate"
-        own = pki.make_request(key, "somebody else").decode()
+        own = pki.create_csr(key, "somebody else").decode()
         answer = await ann.post("/v1/me/certificate", json={"certificate_request": own})
         issued = decode(answer.content, IssuedCertificate)
     async with network.client(write(network.root / "new", issued.certificate.encode(), key)) as ann:
@@ -202,7 +200,7 @@ async def test_certificate_is_renewed_only_for_its_own_key(network: Network) -> 
 async def test_repeated_renewal_of_a_certificate_writes_nothing_into_the_history(network: Network) -> None:
     """The history has a limit, and the oldest changes are deleted first."""
     await issue_client_certificate(network.world, network.root / "ann", "ann", "viewer")
-    request = pki.make_request((network.root / "ann" / "client.key").read_bytes(), "ann").decode()
+    request = pki.create_csr((network.root / "ann" / "client.key").read_bytes(), "ann").decode()
     async with network.client(network.root / "ann") as ann:
         first = await ann.post("/v1/me/certificate", json={"certificate_request": request})
         revision = network.world.engine.engine.revision
@@ -215,7 +213,7 @@ async def test_certificate_that_was_issued_for_some_days_is_not_renewed(network:
     await issue_client_certificate(network.world, network.root / "ann", "ann", "viewer")
     ((at, known),) = network.world.view.users.items()
     await network.world.put((keys.USER + at, replace(known.record, days=7)))
-    request = pki.make_request((network.root / "ann" / "client.key").read_bytes(), "ann").decode()
+    request = pki.create_csr((network.root / "ann" / "client.key").read_bytes(), "ann").decode()
     async with network.client(network.root / "ann") as ann:
         assert (await ann.get("/v1/me")).json()["certificate_renews"] is False
         answer = await ann.post("/v1/me/certificate", json={"certificate_request": request})
@@ -308,8 +306,8 @@ async def test_viewer_with_too_many_connections_loses_the_oldest_one(network: Ne
 
 
 async def test_witness_host_renews_its_certificate_with_its_registered_key(network: Network) -> None:
-    world, own = network.world, pki.make_key()
-    request = pki.make_request(own, "third").decode()
+    world, own = network.world, pki.generate_key()
+    request = pki.create_csr(own, "third").decode()
     body = {"certificate_request": request, "key_progress": {"number": 1, "step": "accept"}}
     await issue_client_certificate(world, network.root / "bob", "bob", "viewer")
     async with network.client(network.root / "bob") as http:
@@ -327,8 +325,8 @@ async def test_witness_host_renews_its_certificate_with_its_registered_key(netwo
 
 async def test_node_remembers_only_log_positions_that_its_witness_host_reports(network: Network) -> None:
     """Any machine could otherwise take the vote of the witness host away."""
-    key = pki.make_key()
-    request = pki.make_request(key, "third").decode()
+    key = pki.generate_key()
+    request = pki.create_csr(key, "third").decode()
     certificate, _, _ = network.world.signer.witness_keys(request, "third", "10.77.9.9")
     witness = EnrolledWitness(name="third", address="10.77.9.9", peer_port=7422, keys_number=1)
     spec = QuorumSpec(model="node_and_disk_majority", kind="witness", path=witness.endpoint, votes=1)

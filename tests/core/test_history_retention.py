@@ -8,7 +8,7 @@ from quorate.core.backup_schedule import RETRY_S, backup_status_problems, is_due
 from quorate.core.history_retention import DAY_S, Entry, records_to_delete, tokens_to_delete
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.base import replace
-from quorate.model.change_id import change_id_time_s, make_change_id
+from quorate.model.change_id import change_id_time_s, create_change_id
 from quorate.model.enrolment import TokenRecord
 from quorate.model.nodes import ClusterSpec
 
@@ -17,7 +17,7 @@ SCHEDULE = ClusterSpec(name="a", id="x", backup_interval_min=60, backup_folder="
 
 
 def entry(revision: int, age_s: float) -> Entry:
-    return Entry(make_change_id(NOW_S - age_s, b"\0" * 10), revision)
+    return Entry(create_change_id(NOW_S - age_s, b"\0" * 10), revision)
 
 
 def test_id_of_a_history_entry_contains_its_time() -> None:

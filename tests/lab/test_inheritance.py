@@ -32,7 +32,7 @@ def test_only_requests_to_the_outside_use_a_proxy_and_checks_have_no_priority(mo
     for name in ("https_proxy", "HTTPS_PROXY", "ETCD_NAME", "OF_THE_SITE"):
         monkeypatch.setenv(name, "http://unchosen.invalid:1")
     with lab_directory():
-        lab = Lab.make("inherit", 2, PROFILE, namespaces=True, console=False)
+        lab = Lab.create("inherit", 2, PROFILE, namespaces=True, console=False)
         client, requests = lab.machine(CLIENT), lab.directory / "proxy"
         backends.start(lab.backend, client, (sys.executable, "-c", PROXY), requests)
         setting = f'proxy = "http://me:word@{CLIENT_NETWORK.address(client.host)}:3128"'

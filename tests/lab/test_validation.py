@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from quorate.core.validation.report import make_report
+from quorate.core.validation.report import build_report
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, clear
 from quorate.lab.plan import DIRECTORY_ENVIRONMENT
@@ -61,14 +61,14 @@ def validate_before_joining(lab: Lab, shared: Path) -> dict[str, Any]:
 def test_machines_are_validated_before_they_are_members(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(DIRECTORY_ENVIRONMENT, str(tmp_path / "lab"))
     try:
-        lab = Lab.make("validation", 2, "fast", namespaces=True)
+        lab = Lab.create("validation", 2, "fast", namespaces=True)
         block(lab, 2, "10.77.1.1")
         answer = python_module("quorate", "validate", "--answer")
         openings = {
             machine.name: run_command(lab.backend.command(machine, answer)) for machine in lab.plan.node_machines
         }
         said: list[str] = []
-        report = make_report(asyncio.run(measure_machines(openings, Settings(), said.append)), "now")
+        report = build_report(asyncio.run(measure_machines(openings, Settings(), said.append)), "now")
         joining = validate_before_joining(lab, tmp_path)
     finally:
         clear(tmp_path / "lab")

@@ -44,7 +44,7 @@ def test_members_restart_one_by_one_with_a_newer_etcd_and_never_with_a_wrong_one
     too_new.write_text("#!/bin/sh\necho etcd Version: 3.6.14\n")
     too_new.chmod(0o755)
     with namespaced("versions", 3) as scenario:
-        scenario.make_group(PREFERRED_NODE)
+        scenario.create_group(PREFERRED_NODE)
         cluster, lab = Cluster(scenario), scenario.lab
         for node in (1, 2, 3):
             install(cluster, node, old)

@@ -82,10 +82,10 @@ def give(file: Path, content: bytes, user: str = "postgres") -> Path:
 
 def signed(file: Path, authority: pki.Issued, name: str, user: str = "root") -> Path:
     """Write a key, with a certificate for a client or for the server on 127.0.0.1."""
-    key = pki.make_key()
+    key = pki.generate_key()
     if name == "server":
         return give(file, pki.sign_cluster(authority, key, ["127.0.0.1"]) + key, user)
-    return give(file, pki.sign_user(authority, pki.make_request(key, name), name, 2**32) + key, user)
+    return give(file, pki.sign_user(authority, pki.create_csr(key, name), name, 2**32) + key, user)
 
 
 async def check_false_primaries(replicas: Replicas, certificate: Path) -> None:

@@ -30,6 +30,6 @@ async def test_outcome_is_unknown_only_if_the_service_has_received_a_change(tmp_
         assert await problem_of(service.change(*MOVE, {})) == "service_silent", "nothing was sent"
         async with await asyncio.start_unix_server(end_without_answer, tmp_path / "console.sock"):
             assert await problem_of(service.change(*MOVE, {})) == "answer_lost"
-            assert await problem_of(service.make_token("a session")) == "answer_lost"
+            assert await problem_of(service.create_token("a session")) == "answer_lost"
             assert await problem_of(service.change(*MOVE, {}, preview="true")) == "service_silent"
             assert await problem_of(service.read("a session", "/v1/me", WhoAmI)) == "service_silent"

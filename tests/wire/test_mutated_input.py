@@ -175,7 +175,7 @@ KEPT: Final = (
 JOINING: Final = EnrolmentRequest(
     secret="00", name="n4", networks={"a": "10.0.0.4/24"}, certificate_request="x", version="1"
 )
-REQUEST: Final = pki.make_request(pki.make_key(), "n4")
+REQUEST: Final = pki.create_csr(pki.generate_key(), "n4")
 STATE: Final = host_channel.State("r", 1, host_channel.ReportedState.ONLINE, "it runs", 1.5)
 PARSERS: Final = file_and_request_parsers.PARSERS | {
     "heartbeat": Parser(lambda data: heartbeat.unseal(data, KEY), (sealed(body_of(BEAT)),), (heartbeat.BadDatagram,)),
@@ -277,7 +277,7 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
     ),
     "keys of a disk": Parser(scsi.decode_keys, (struct.pack(">II2Q", 1, 16, 5, 6),), (scsi.ScsiProblem,)),
     "packet with a permit": Parser(
-        lambda data: probe_permit.reply_to(data, [KEY]), (probe_permit.make_permit(bytes(16), KEY) + bytes(99),), ()
+        lambda data: probe_permit.reply_to(data, [KEY]), (probe_permit.create_permit(bytes(16), KEY) + bytes(99),), ()
     ),
     "sense data of a disk": Parser(scsi.decode_sense, (b"\x72\x06\x29\x00", b"\x70\0\x06" + bytes(15))),
     "report of a resource host": Parser(

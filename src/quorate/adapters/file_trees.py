@@ -204,7 +204,7 @@ def write_tree(root: Path, tree: FileTree) -> None:
         if entry.path:
             parent, _, name = entry.path.rpartition("/")
             below.setdefault(parent, {})[name] = entry
-    with locate_file(str(root), follow=False, make_folders=True) as location:
+    with locate_file(str(root), follow=False, create_parents=True) as location:
         if tree.entries:
             _put(location.directory, location.name, tree.entries[0], below)
         else:

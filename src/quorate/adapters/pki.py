@@ -25,7 +25,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from quorate.certificates import read_certificate
-from quorate.files.paths import fsync_directory, make_folder
+from quorate.files.paths import create_directory, fsync_directory
 from quorate.model.base import LocalValue
 from quorate.model.shared_keys import certificates
 
@@ -112,12 +112,12 @@ def select_signing_ca(ca_bundle: str, key: bytes) -> Issued:
     raise ValueError("no CA has this key")
 
 
-def make_key() -> bytes:
+def generate_key() -> bytes:
     """Generate a private key."""
     return _key_pem(ec.generate_private_key(ec.SECP256R1()))
 
 
-def make_request(key: bytes, common_name: str) -> bytes:
+def create_csr(key: bytes, common_name: str) -> bytes:
     """Create a certificate signing request (CSR), which proves possession of the key."""
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common_name)])
     request = x509.CertificateSigningRequestBuilder().subject_name(name).sign(_load_key(key), hashes.SHA256())
@@ -190,7 +190,7 @@ def matches(certificate: bytes, key: bytes) -> bool:
 
 def write_files(directory: Path, contents: Mapping[str, bytes]) -> None:
     """Write certificates and keys into their own directory, and fsync them. Keys get mode 0600."""
-    make_folder(directory, 0o700)
+    create_directory(directory, 0o700)
     for name, content in contents.items():
         mode = 0o600 if name.endswith(".key") else 0o644
         descriptor = os.open(directory / name, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)

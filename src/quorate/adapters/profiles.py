@@ -91,7 +91,7 @@ def _open_directory(directory: Path, *, new: bool) -> Iterator[tuple[FileLocatio
 
     An unprivileged owner of the parent can replace it at any time, so no file is written by path.
     """
-    with locate_file(str(directory.absolute()), follow=not new, make_folders=not new) as location:
+    with locate_file(str(directory.absolute()), follow=not new, create_parents=not new) as location:
         try:
             os.mkdir(location.name, 0o700, dir_fd=location.directory)
         except FileExistsError:

@@ -100,8 +100,8 @@ def pass_phrase_key(pass_phrase: str, form: PassPhraseForm) -> str:
 
     if replace(form, salt=b"") != PassPhraseForm(salt=b"") or len(form.salt) != SALT_BYTES:
         raise CannotOpen("the archive has no valid data about its pass phrase")
-    made = Scrypt(salt=form.salt, length=KEY_BYTES, n=form.n, r=form.r, p=form.p).derive(pass_phrase.encode())
-    return f"{PASS_PHRASE_KEY} {made.hex()}\n"
+    key = Scrypt(salt=form.salt, length=KEY_BYTES, n=form.n, r=form.r, p=form.p).derive(pass_phrase.encode())
+    return f"{PASS_PHRASE_KEY} {key.hex()}\n"
 
 
 def new_key_parameters() -> PassPhraseForm:

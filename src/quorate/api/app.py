@@ -158,10 +158,10 @@ def _make_endpoint(
             body = read_body(data, route.input_type)
         call = Call(limited, caller, request.path_params, request.query_params, body, query_node)
         if route.handler in ONE_CHANGE:
-            call = replace(call, on_made=departure.allow)  # the rest of the request only waits
+            call = replace(call, on_committed=departure.allow)  # the rest of the request only waits
 
         async def handler(call: Call[Any]) -> Value:
-            if demands_preview and call.made is None:  # a committed change is not checked again
+            if demands_preview and call.committed is None:  # a committed change is not checked again
                 await _demand_preview(route, call, request)
             return await route.handler(call)
 
@@ -169,7 +169,7 @@ def _make_endpoint(
             async with _limit_joins(request, route, join_slots):
                 one_change = route.handler in ONE_CHANGE and not demands_preview
                 result = await with_types_read(
-                    limited.types, lambda: call.make_once(handler, makes_one_change=one_change)
+                    limited.types, lambda: call.run_once(handler, makes_one_change=one_change)
                 )
         except PreviewOnly as previewed:
             result = await _compute_preview(call, route, previewed)

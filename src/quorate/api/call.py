@@ -23,7 +23,7 @@ from quorate.control.execution.list_part import ListPart
 from quorate.control.execution.lookup import whole_number
 from quorate.control.execution.names import unknown_name
 from quorate.control.execution.read_context import ReadContext, run_in_thread
-from quorate.control.execution.repeated import check_new_change_id, find_made_change, is_recent
+from quorate.control.execution.repeated import check_new_change_id, find_committed_change, is_recent
 from quorate.control.execution.steady_start import try_new_checks, wait_until_steady
 from quorate.control.execution.wait import Condition, Outcome, wait_for
 from quorate.control.execution.worker_context import worker_of
@@ -36,7 +36,7 @@ from quorate.schema.changes import ChangeResponse
 
 I = TypeVar("I", bound=Value)
 Command = Callable[[ClusterView, ChangeContext], Change[ChangeResult]]
-MakeCondition = Callable[[ClusterView, ChangeResult], Condition]
+ConditionFactory = Callable[[ClusterView, ChangeResult], Condition]
 """Returns the condition that is met when a change has taken effect."""
 
 
@@ -79,9 +79,9 @@ class Call(LocalValue, Generic[I]):
     body: I
     query_node: QueryNode
     """Queries another node for data that only that node has."""
-    on_made: Callable[[], None] | None = None
+    on_committed: Callable[[], None] | None = None
     """Called when `run_change` has committed the change and only waits for its effect."""
-    made: StartedChange[ChangeResult] | None = None
+    committed: StartedChange[ChangeResult] | None = None
     """This request's change, if it is already committed. The request then only waits for its effect."""
 
     @property
@@ -128,7 +128,7 @@ class Call(LocalValue, Generic[I]):
         reason = self.query.get("reason", "")
         return new_change_context(self.context, self.author, reason, preview=self.is_preview, change_id=change_id)
 
-    async def make_once(
+    async def run_once(
         self, handler: Callable[[Call[I]], Awaitable[Value]], *, makes_one_change: bool = False
     ) -> Value:
         """Run the handler idempotently: do not repeat a change that is already committed.
@@ -142,21 +142,21 @@ class Call(LocalValue, Generic[I]):
                 raise Refused([error("change_id_form", where="change_id", id=quoted(""))])
             return await handler(self)
         looks_first = not makes_one_change or follow is not None or not is_recent(self.context, change_id)
-        made = await self._find_first(handler, change_id) if looks_first else None
-        if made is None and follow is not None:
-            made = StartedChange(ChangeResult(id=follow, name=follow, changed=False), 0)
-        if made is None:
+        committed = await self._find_first(handler, change_id) if looks_first else None
+        if committed is None and follow is not None:
+            committed = StartedChange(ChangeResult(id=follow, name=follow, changed=False), 0)
+        if committed is None:
             check_new_change_id(self.context, change_id)
             revision = self.context.view.position.revision
             try:
                 return await handler(self)
             except Refused:
                 # The original request may have just committed the change on another node.
-                made = await find_made_change(self.context, change_id, self.author)
+                committed = await find_committed_change(self.context, change_id, self.author)
                 was_outdated = not looks_first and self.context.view.position.revision > revision
-                if made is None and not was_outdated:
+                if committed is None and not was_outdated:
                     raise
-        return await handler(replace(self, made=made))
+        return await handler(replace(self, committed=committed))
 
     async def _find_first(
         self, handler: Callable[[Call[I]], Awaitable[Value]], change_id: str
@@ -167,14 +167,14 @@ class Call(LocalValue, Generic[I]):
         be rejected anyway, raise that error instead.
         """
         try:
-            return await find_made_change(self.context, change_id, self.author)
+            return await find_committed_change(self.context, change_id, self.author)
         except TemporarilyRefused:
             with contextlib.suppress(PreviewOnly):
                 await handler(replace(self, query={**self.query, "preview": "true"}))
             raise
 
     async def run_change(
-        self, command: Command, until: MakeCondition | None = always_met, *, steady: bool = False
+        self, command: Command, until: ConditionFactory | None = always_met, *, steady: bool = False
     ) -> ChangeResponse:
         """Run a command and commit its change. If the caller wants to wait, return when it takes effect.
 
@@ -184,16 +184,16 @@ class Call(LocalValue, Generic[I]):
         context, wait_s = self.context, self.wait_s  # reject an invalid parameter before changing anything
         began_s = context.wall_time_s()
         change_context = self.change_context()
-        made, change_id = self.made, self.query.get("change_id", "")
-        begun = made or await start_change(context, command, change_context)
-        if change_id and made is None and (begun.existed or not begun.result.changed):
-            made = await find_made_change(context, change_id, self.author)
-            begun = made or begun
+        committed, change_id = self.committed, self.query.get("change_id", "")
+        begun = committed or await start_change(context, command, change_context)
+        if change_id and committed is None and (begun.existed or not begun.result.changed):
+            committed = await find_committed_change(context, change_id, self.author)
+            begun = committed or begun
         done = begun.result
-        if done.changed and made is None:
+        if done.changed and committed is None:
             context.note("info", "change", operation=change_context.audit_id, author=self.author, object=done.name)
-        if self.on_made is not None:
-            self.on_made()
+        if self.on_committed is not None:
+            self.on_committed()
         outcome: Outcome | str = "accepted"
         warnings = done.warnings
         if wait_s is not None and until is not None:
@@ -217,7 +217,7 @@ class Call(LocalValue, Generic[I]):
         )
 
 
-def _lazy_condition(until: MakeCondition, done: ChangeResult) -> Condition:
+def _lazy_condition(until: ConditionFactory, done: ChangeResult) -> Condition:
     """Return a condition that calls `until` once, with the first cache state that contains the change."""
     found: list[Condition] = []
 
@@ -252,7 +252,7 @@ def one_change(handler: H) -> H:
 
 
 def change_by(
-    command: Callable[..., Change[ChangeResult]], until: MakeCondition | None = always_met, *, steady: bool = False
+    command: Callable[..., Change[ChangeResult]], until: ConditionFactory | None = always_met, *, steady: bool = False
 ) -> Callable[[Call[Any]], Awaitable[ChangeResponse]]:
     """Return a handler that runs one command.
 

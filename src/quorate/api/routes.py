@@ -32,7 +32,7 @@ from quorate.api.handlers import (
     user_handlers,
     validation_handlers,
 )
-from quorate.api.handlers.several_changes import make_several_changes
+from quorate.api.handlers.several_changes import batch_handler
 from quorate.api.inputs import read_flag
 from quorate.control.cluster import (
     alert_receivers,
@@ -467,9 +467,7 @@ _SINGLE_ROUTES: Final = (
 
 ROUTES: Final = (
     *_SINGLE_ROUTES,
-    Route(
-        "POST", "/v1/changes", Role.OPERATOR, make_several_changes(_SINGLE_ROUTES), (*CHANGE_PARAMETERS, "ignore_agent")
-    ),
+    Route("POST", "/v1/changes", Role.OPERATOR, batch_handler(_SINGLE_ROUTES), (*CHANGE_PARAMETERS, "ignore_agent")),
 )
 
 SIGN_IN_PATH: Final = "/v1/sign-in"

@@ -56,7 +56,7 @@ async def _handle(context: Context, request: RawRequest) -> Value:
     body = read_body(request.body, route.input_type)
     call = Call(context_for(caller, context), caller, request.path, request.query, body, _query_unsupported)
     try:
-        return await call.make_once(route.handler)
+        return await call.run_once(route.handler)
     except PreviewOnly as seen:
         return preview_response(context, request.route, seen.result, seen.changed_view, has_changes=seen.has_changes)
 

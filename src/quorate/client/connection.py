@@ -20,7 +20,7 @@ from quorate.client.errors import CallFailed, NoConnection, OutcomeUnknown, Unav
 from quorate.client.links import Link, LinkLost, Request
 from quorate.client.renewal import renew_profile
 from quorate.model.base import Damaged, MutableState, Value, decode, encode, field
-from quorate.model.change_id import RANDOM_BYTES, make_change_id
+from quorate.model.change_id import RANDOM_BYTES, create_change_id
 from quorate.model.problems import Problem, error
 from quorate.schema.events import Event
 from quorate.schema.objects import WhoAmI
@@ -141,7 +141,7 @@ class Connection:
         The id contains the time of a node, because the clock of this machine may be wrong.
         """
         node = await self.open()
-        return make_change_id(node.time_s + time.monotonic() - node.responded_s, os.urandom(RANDOM_BYTES))
+        return create_change_id(node.time_s + time.monotonic() - node.responded_s, os.urandom(RANDOM_BYTES))
 
     async def send(
         self,

@@ -49,7 +49,7 @@ async def _with_new_certificate(profile: Profile, post: Callable[[str, Value], A
     """Return the context with a new certificate for the user's key. Raise Damaged or OSError."""
     from quorate.adapters import pki
 
-    request = pki.make_request(profile.key.encode(), "user").decode()
+    request = pki.create_csr(profile.key.encode(), "user").decode()
     issued = decode(
         await post("/v1/me/certificate", CertificateRenewalRequest(certificate_request=request)),
         IssuedCertificate,

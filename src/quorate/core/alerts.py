@@ -51,7 +51,7 @@ class AlertWatch(MutableState):
     """True if a problem may soon become an alert, or an alert may soon be resolved."""
 
     def update(
-        self, view: ClusterView, problems: Iterable[Problem], now_s: float, make_id: Callable[[], str]
+        self, view: ClusterView, problems: Iterable[Problem], now_s: float, new_id: Callable[[], str]
     ) -> list[Alert]:
         """Return the alerts that must be recorded now, because they are new or resolved."""
         open_alerts = {
@@ -66,7 +66,7 @@ class AlertWatch(MutableState):
         incidents = list(_new_incidents(view, now_s))
         losses = _node_losses(view, incidents)  # a failure that moved groups has no hold time
         made = [
-            alert_of(problem, make_id(), self._since[condition])
+            alert_of(problem, new_id(), self._since[condition])
             for condition, problem in new.items()
             if condition in losses or now_s - self._since[condition] >= _hold_s(problem)
         ]

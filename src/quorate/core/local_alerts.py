@@ -38,12 +38,12 @@ class LocalAlerts(Value, frozen=True, kw_only=True):
         """True if an alert is firing and not resolved."""
         return bool(self.alerts) and not self.alerts[-1].ended_s
 
-    def in_trouble(self, now_s: float, make: Callable[[float], Alert], *, may_send: bool) -> LocalAlerts:
-        """Return the next state while the problem lasts. `make` gets its age in seconds, and returns a new alert."""
+    def in_trouble(self, now_s: float, new_alert: Callable[[float], Alert], *, may_send: bool) -> LocalAlerts:
+        """Return the next state while the problem lasts. `new_alert` gets its age in seconds, and returns a new alert."""
         since_s = now_s if self.trouble_since_s is None else min(self.trouble_since_s, now_s)
         begins = may_send and not self.is_open and now_s - since_s >= HOLD_S
         return LocalAlerts(
-            trouble_since_s=since_s, alerts=(*self.alerts, make(now_s - since_s)) if begins else self.alerts
+            trouble_since_s=since_s, alerts=(*self.alerts, new_alert(now_s - since_s)) if begins else self.alerts
         )
 
     def healthy(self, now_s: float, wall_s: float) -> LocalAlerts:

@@ -37,7 +37,7 @@ class Demo:
     def __init__(self, profile: str) -> None:
         self.began = time.monotonic()
         self.failures: list[str] = []
-        lab = Lab.make(
+        lab = Lab.create(
             LAB, self.nodes, profile, namespaces=can_use_namespaces(), quorum=self.quorum, systemd=self.systemd
         )
         self.scenario = Scenario(lab, self.say)
@@ -133,7 +133,7 @@ class WebServerDemo(Demo):
         scenario = self.scenario
         scenario.bring_up()
         self.read_takeover_bound()
-        target = scenario.make_group(self.preferred)
+        target = scenario.create_group(self.preferred)
         self.say(f"group {GROUP} is online: a web server at {target}")
         with probing(scenario.lab, target, scenario.record_path):
             self.steps()

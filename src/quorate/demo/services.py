@@ -43,11 +43,11 @@ RECOVERY_TIMEOUT_S: Final = 60.0
 
 PREPARE: Final = read_script(__file__, "prepare-machine", SHARED_POINT=SHARED_POINT, AGENT=AGENT)
 
-MAKE_DATABASE: Final = read_script(__file__, "make-database", DATA=DATA)
+CREATE_DATABASE: Final = read_script(__file__, "make-database", DATA=DATA)
 
 FILL_DISKS: Final = read_script(__file__, "fill-disks", ORDERS=path("orders"), DATA=DATA, FILES=path("files"))
 
-MAKE_TABLE: Final = "create table written (at timestamptz default now(), node text)"
+CREATE_TABLE: Final = "create table written (at timestamptz default now(), node text)"
 WRITE: Final = "insert into written (node) values (trim(pg_read_file('/etc/hostname'))) returning node"
 
 
@@ -160,7 +160,7 @@ class Services(Demo):
     def _set_up_disks(self, stack: ExitStack) -> None:
         """Attach two disks to all machines, and set up a power switch that can fence each machine."""
         lab = self.scenario.lab
-        self.binaries = self._shell("node1", MAKE_DATABASE).split()[-1]
+        self.binaries = self._shell("node1", CREATE_DATABASE).split()[-1]
         self.disks = SharedDisks(lab, [service.group for service in ON_DISKS])
         for machine in lab.plan.node_machines:
             self.disks.attach(machine.name)
@@ -185,7 +185,7 @@ class Services(Demo):
         self._create_group(ORDERS, "Generic Application", postgres, "user=postgres", "stop_signal=SIGINT")
         self._create_group(FILES, "NFS Share", *share)
         for service in (DATABASE, ORDERS):
-            self._query(service, MAKE_TABLE)
+            self._query(service, CREATE_TABLE)
 
     def _create_group(self, service: Service, type_name: str, *settings: str) -> None:
         """Create a group with a service, its virtual IP, and its disk if it has one."""

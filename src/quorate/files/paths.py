@@ -57,7 +57,7 @@ class FileLocation:
 
 @contextlib.contextmanager
 def locate_file(
-    path: str, *, follow: bool = True, make_folders: bool = False, only_guarded: bool = False
+    path: str, *, follow: bool = True, create_parents: bool = False, only_guarded: bool = False
 ) -> Iterator[FileLocation]:
     """Resolve an absolute path to an open directory and a name, valid within the `with` block.
 
@@ -66,7 +66,7 @@ def locate_file(
     """
     walk = _Walk(path, only_guarded=only_guarded)
     try:
-        yield walk.resolve(follow=follow, make_folders=make_folders)
+        yield walk.resolve(follow=follow, create_parents=create_parents)
     finally:
         os.close(walk.directory)
 
@@ -132,10 +132,10 @@ def try_fsync_directory(path: Path) -> None:
         os.close(descriptor)
 
 
-def make_folder(path: Path, mode: int = 0o755) -> None:
+def create_directory(path: Path, mode: int = 0o755) -> None:
     """Durably create a directory and its missing parents. Raises OSError."""
     if not path.is_dir():
-        make_folder(path.parent)
+        create_directory(path.parent)
         path.mkdir(mode, exist_ok=True)
         fsync_directory(path.parent)
 
@@ -193,7 +193,7 @@ class _Walk:
         self._links = 0
         self.directory = os.open("/", _DIRECTORY)
 
-    def resolve(self, *, follow: bool, make_folders: bool) -> FileLocation:
+    def resolve(self, *, follow: bool, create_parents: bool) -> FileLocation:
         while self._remaining:
             name = self._remaining.pop()
             if name == "..":
@@ -211,7 +211,7 @@ class _Walk:
             elif not self._remaining:
                 return FileLocation(self.directory, name, guarded)
             else:
-                if status is None and make_folders:
+                if status is None and create_parents:
                     with contextlib.suppress(FileExistsError):
                         os.mkdir(name, 0o755, dir_fd=self.directory)
                 self._guarded = guarded

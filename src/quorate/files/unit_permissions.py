@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.control_groups import cgroup_directory, kill_processes_in
-from quorate.files.paths import locate_file, make_folder, write_file
+from quorate.files.paths import create_directory, locate_file, write_file
 from quorate.runtime.process_setup import tool_environment
 from quorate.runtime.shell_scripts import read_script, shell_command
 
@@ -99,7 +99,7 @@ def _settings_files() -> list[Path]:
 def _write(path: Path, text: str) -> bool:
     if path.exists() and path.read_text() == text:
         return False
-    make_folder(path.parent)
+    create_directory(path.parent)
     directory = os.open(path.parent, os.O_RDONLY | os.O_CLOEXEC)
     try:
         write_file(directory, path.name, text.encode(), 0o644)  # fsync: an empty file would not block the unit

@@ -43,42 +43,42 @@ STOP_FAILURES: Final = {"fence": "fence", "block": "hold"}
 PRIMARY_ROLES: Final = ("Promoted", "Master")
 
 
-def add_meta(made: NewResource, meta: Pairs, group: DraftGroup, nodes: int) -> None:
+def add_meta(builder: NewResource, meta: Pairs, group: DraftGroup, nodes: int) -> None:
     """Import the meta attributes. Those that Quorate keeps per group are added to `group`.
 
     Several resources can inherit one attribute, and it can mean something different for each. So each one reports it.
     """
-    report = made.report
+    report = builder.report
     for pair in meta.values():
         number, time_ms = read_score(pair.value), milliseconds(pair.value)
         match pair.name:
             case name if pair.value.lower() in EQUAL_META.get(name, ()):
                 report.unneeded(pair.part)
             case "target-role" if pair.value.lower() == "stopped":
-                report.differs(pair.part, warning("import_stopped", name=made.name))
+                report.differs(pair.part, warning("import_stopped", name=builder.name))
             case "migration-threshold" if number is not None and number >= 0:
                 # Pacemaker moves a resource after this many failures. Earlier failures cause restarts.
-                made.set_common(pair.part, "restart_threshold", number - 1 if 0 < number < ALWAYS else NEVER_MS)
-                made.draft.settings.setdefault("restart_period_ms", 0)  # without failure-timeout, none expires
+                builder.set_common(pair.part, "restart_threshold", number - 1 if 0 < number < ALWAYS else NEVER_MS)
+                builder.draft.settings.setdefault("restart_period_ms", 0)  # without failure-timeout, none expires
             case "failure-timeout" if time_ms is not None:
-                made.set_common(pair.part, "restart_period_ms", time_ms)
+                builder.set_common(pair.part, "restart_period_ms", time_ms)
             case "resource-stickiness" if number is not None and number >= 0:
                 group.stickiness += number
                 report.carried(pair.part, "auto_failback_type")
             case "critical" if pair.truth is False:
-                made.set_common(pair.part, "critical", False)
-            case "allow-migrate" if pair.truth and "migrate_to" in made.draft.properties:
+                builder.set_common(pair.part, "critical", False)
+            case "allow-migrate" if pair.truth and "migrate_to" in builder.draft.properties:
                 pair.part.accept()
             case "allow-migrate" if pair.truth:
-                report.left_out(pair.part, warning("import_migration", name=made.name))
+                report.left_out(pair.part, warning("import_migration", name=builder.name))
             case "ordered" | "promotable" | "clone-max":
-                _add_clone_meta(made, pair, group, nodes)
+                _add_clone_meta(builder, pair, group, nodes)
             case _:
                 report.left_out(pair.part)
 
 
-def _add_clone_meta(made: NewResource, pair: Pair, group: DraftGroup, nodes: int) -> None:
-    report, replicated = made.report, made.manifest is not None and made.manifest.is_replicated
+def _add_clone_meta(builder: NewResource, pair: Pair, group: DraftGroup, nodes: int) -> None:
+    report, replicated = builder.report, builder.manifest is not None and builder.manifest.is_replicated
     number = read_score(pair.value)
     match pair.name:
         case "ordered" if pair.truth and not replicated and "copies" not in group.settings:
@@ -88,7 +88,7 @@ def _add_clone_meta(made: NewResource, pair: Pair, group: DraftGroup, nodes: int
         case "clone-max" if replicated and number is not None and number >= nodes:
             report.unneeded(pair.part)
         case "clone-max" if replicated and number is not None:
-            made.set_common(pair.part, "standbys", number - 1)
+            builder.set_common(pair.part, "standbys", number - 1)
         case "clone-max" if number is not None and "copies" in group.settings:
             report.carried(pair.part, "instances of the group")
         case "promotable" if pair.truth is False:
@@ -110,69 +110,69 @@ def read_amounts(report: ImportReport, found: Pairs, *, used: bool) -> dict[str,
     return amounts
 
 
-def add_operations(made: NewResource, primitive: Primitive, default_limit: Pair | None) -> None:
+def add_operations(builder: NewResource, primitive: Primitive, default_limit: Pair | None) -> None:
     """Import the timeouts, the monitor interval, and the reaction to a failed stop.
 
     `default_limit` is the timeout for operations that have none, or that the resource does not list.
     """
-    report, limits = made.report, dict[str, tuple[int, Part]]()
+    report, limits = builder.report, dict[str, tuple[int, Part]]()
     for operation in primitive.operations():
         action = operation.take("name")
-        if action in NEVER_CALLED or not _is_called(made, action):
-            report.unused(operation, f"which resource {made.name} does not use")
+        if action in NEVER_CALLED or not _is_called(builder, action):
+            report.unused(operation, f"which resource {builder.name} does not use")
             continue
         if action not in {"start", "stop", "monitor"} or (action != "monitor" and action in limits):
             report.left_out(operation)
             continue
-        if action == "monitor" and not _add_monitor(made, operation):
+        if action == "monitor" and not _add_monitor(builder, operation):
             continue
         operation.accept()
-        _add_options(made, operation, action)
+        _add_options(builder, operation, action)
         text = operation.take("timeout")
         if timeout_ms := milliseconds(text):
             limits[action] = max(limits.get(action, (0, operation)), (timeout_ms, operation), key=lambda one: one[0])
         elif text:
             report.differs(operation, warning("import_setting", setting=f"timeout={text}", name=operation.title))
-    if "monitor" in limits and not made.has_agent:
-        report.differs(limits["monitor"][1], warning("import_monitor_limit", name=made.name))
+    if "monitor" in limits and not builder.has_agent:
+        report.differs(limits["monitor"][1], warning("import_monitor_limit", name=builder.name))
     if default_limit is not None and (timeout_ms := milliseconds(default_limit.value)):
         limits = dict.fromkeys(("start", "stop", "monitor"), (timeout_ms, default_limit.part)) | limits
-    _add_limits(made, limits)
+    _add_limits(builder, limits)
 
 
-def _is_called(made: NewResource, action: str) -> bool:
+def _is_called(builder: NewResource, action: str) -> bool:
     """Return False for operations that Pacemaker would not call, or whose agent a built-in type replaces."""
     if action in OF_CLONES:
-        return made.has_agent and made.manifest is not None and made.manifest.is_replicated
-    return action not in MIGRATION or "migrate_to" in made.draft.properties
+        return builder.has_agent and builder.manifest is not None and builder.manifest.is_replicated
+    return action not in MIGRATION or "migrate_to" in builder.draft.properties
 
 
-def _add_monitor(made: NewResource, operation: Element) -> bool:
+def _add_monitor(builder: NewResource, operation: Element) -> bool:
     """Import the monitor interval. If that is impossible, report the operation and return False."""
-    report = made.report
-    if made.draft.type == REPLICATED_DISK:  # the type checks both replicas every second
-        report.unused(operation, f"which resource {made.name} does not use")
+    report = builder.report
+    if builder.draft.type == REPLICATED_DISK:  # the type checks both replicas every second
+        report.unused(operation, f"which resource {builder.name} does not use")
         return False
     level = pairs(report, "instance_attributes", operation).get("OCF_CHECK_LEVEL")
     depth = whole_number(level.value) if level is not None else 0
     interval_ms = milliseconds(operation.take("interval", "0"))
     setting = "is_alive_poll_interval_ms" if depth else "looks_alive_poll_interval_ms"
     if operation.take("role", "Started") not in {"Started", *PRIMARY_ROLES} or interval_ms is None:
-        report.left_out(operation, warning("import_monitor", name=made.name))
+        report.left_out(operation, warning("import_monitor", name=builder.name))
         return False
     if interval_ms == 0:  # a probe, which Quorate always runs
         return True
-    if setting in made.draft.settings:
-        report.left_out(operation, warning("import_monitor", name=made.name))
+    if setting in builder.draft.settings:
+        report.left_out(operation, warning("import_monitor", name=builder.name))
         return False
     if level is not None and depth == 0:
         level.part.accept()
-    elif level is not None and depth and made.has_agent:
-        made.set_property(level.part, "monitor_depth", depth)
-    return made.set_common(operation, setting, interval_ms)
+    elif level is not None and depth and builder.has_agent:
+        builder.set_property(level.part, "monitor_depth", depth)
+    return builder.set_common(operation, setting, interval_ms)
 
 
-def _add_options(made: NewResource, operation: Element, action: str) -> None:
+def _add_options(builder: NewResource, operation: Element, action: str) -> None:
     """Accept an operation's options that have no effect, and import the reaction to a failed stop."""
     operation.allow("enabled", *TRUE)
     operation.allow("record-pending", *TRUE, *FALSE)
@@ -181,26 +181,28 @@ def _add_options(made: NewResource, operation: Element, action: str) -> None:
     if action != "stop":
         operation.allow("on-fail", "restart")
     elif (reaction := operation.take("on-fail")) in STOP_FAILURES:
-        made.set_common(operation, "stop_failure_action", STOP_FAILURES[reaction])
+        builder.set_common(operation, "stop_failure_action", STOP_FAILURES[reaction])
     elif reaction:
-        made.report.differs(operation, warning("import_setting", setting=f"on-fail={reaction}", name=operation.title))
+        builder.report.differs(
+            operation, warning("import_setting", setting=f"on-fail={reaction}", name=operation.title)
+        )
 
 
-def _add_limits(made: NewResource, limits: dict[str, tuple[int, Part]]) -> None:
+def _add_limits(builder: NewResource, limits: dict[str, tuple[int, Part]]) -> None:
     """Set the timeouts. `limits` maps each action to its milliseconds and its source part."""
-    if made.has_agent:
+    if builder.has_agent:
         for action, (timeout_ms, part) in limits.items():
-            if made.set_property(part, f"{action}_timeout_ms", timeout_ms):
-                made.report.carried(part, f"{action}_timeout_ms of resource {made.name}")
+            if builder.set_property(part, f"{action}_timeout_ms", timeout_ms):
+                builder.report.carried(part, f"{action}_timeout_ms of resource {builder.name}")
         return
     # The other types do their own health checks, and have one timeout for both start and stop.
     found = [limits[action] for action in ("start", "stop") if action in limits]
-    if "stop" in limits and made.draft.type == "virtual_machine":
+    if "stop" in limits and builder.draft.type == "virtual_machine":
         timeout_ms, part = limits["stop"]
-        made.set_property(part, "stop_grace_s", timeout_ms // 1000)
+        builder.set_property(part, "stop_grace_s", timeout_ms // 1000)
     # Pacemaker's default timeout is 20 s.
     longest_ms = max(limits[action][0] if action in limits else 20_000 for action in ("start", "stop"))
-    usual_ms = made.manifest.timeouts.deadlock_timeout_ms if made.manifest is not None else 0
+    usual_ms = builder.manifest.timeouts.deadlock_timeout_ms if builder.manifest is not None else 0
     for _, part in found:
-        if made.set_common(part, "pending_timeout_ms", longest_ms) and longest_ms > usual_ms:
-            made.draft.settings["deadlock_timeout_ms"] = longest_ms
+        if builder.set_common(part, "pending_timeout_ms", longest_ms) and longest_ms > usual_ms:
+            builder.draft.settings["deadlock_timeout_ms"] = longest_ms

@@ -175,22 +175,22 @@ def new_resource(report: ImportReport, find: FindType, primitive: Primitive, nam
     element, agent, given = primitive.element, primitive.agent, primitive.parameters()
     match primitive.family, primitive.provider:
         case "ocf", "heartbeat" if conversion := _conversion(agent, given):
-            made = _converted(report, find, name, conversion, given)
+            builder = _converted(report, find, name, conversion, given)
             if conversion is MACHINE:
-                _complete_machine(made, primitive, given)
+                _complete_machine(builder, primitive, given)
         case "ocf", _ if refusal := agent_refusal(agent):
             report.left_out(element, warning("import_refused", name=element.title, why=f"the agent {agent} {refusal}"))
             return None
         case "ocf", provider if provider != "pacemaker" or agent in INDEPENDENT_AGENTS:
-            made = _with_agent(_empty(report, find, name, f"ocf:{provider}:{agent}", element), given)
-            if made.manifest is not None and (promote := made.manifest.find("promote")) and promote.default:
-                made.draft.properties["promote"] = False  # Pacemaker promotes only instances of a promotable clone
+            builder = _with_agent(_empty(report, find, name, f"ocf:{provider}:{agent}", element), given)
+            if builder.manifest is not None and (promote := builder.manifest.find("promote")) and promote.default:
+                builder.draft.properties["promote"] = False  # Pacemaker promotes only instances of a promotable clone
         case "systemd" | "service" | "lsb" | "upstart", _:
             unit = agent.removesuffix(".service")
             if isinstance(found := find(f"systemd:{unit}"), str):
                 report.left_out(element, warning("import_refused", name=element.title, why=found))
                 return None
-            made = NewResource(report, name, f"systemd:{unit}", found)
+            builder = NewResource(report, name, f"systemd:{unit}", found)
             if unit in COLLECTIVE_UNITS:
                 real = COLLECTIVE_UNITS[unit]
                 report.differs(element, warning("import_collective_unit", name=name, unit=unit, real=real))
@@ -200,8 +200,8 @@ def new_resource(report: ImportReport, find: FindType, primitive: Primitive, nam
             kind = ":".join(filter(None, (primitive.family, primitive.provider, agent))) or "none"
             report.left_out(element, warning("import_no_type", name=element.title, agent=kind))
             return None
-    made.require_the_rest(element)
-    return made
+    builder.require_the_rest(element)
+    return builder
 
 
 def new_replicated(report: ImportReport, find: FindType, primitive: Primitive, name: str) -> NewResource | None:
@@ -209,10 +209,10 @@ def new_replicated(report: ImportReport, find: FindType, primitive: Primitive, n
     element, given = primitive.element, primitive.parameters()
     match primitive.family, primitive.provider, primitive.agent:
         case "ocf", "heartbeat", "pgsql" | "pgsqlms" as agent:
-            made = _converted(report, find, name, PGSQL if agent == "pgsql" else PGSQLMS, given)
+            builder = _converted(report, find, name, PGSQL if agent == "pgsql" else PGSQLMS, given)
             report.differs(element, warning("import_postgresql", name=name))
         case "ocf", "heartbeat", "redis" if given.keys() <= REDIS.names.keys():
-            made = _converted(report, find, name, REDIS, given)
+            builder = _converted(report, find, name, REDIS, given)
             report.differs(element, warning("import_redis", name=name))
         case "ocf", "linbit" | "heartbeat", "drbd" if "drbd_resource" in given:
             for name_of_files in ("drbd_resource", "drbdconf"):
@@ -221,14 +221,14 @@ def new_replicated(report: ImportReport, find: FindType, primitive: Primitive, n
             report.differs(element, warning("import_drbd", name=name, resource=quoted(given["drbd_resource"].value)))
             return _converted(report, find, name, Conversion(REPLICATED_DISK, {}), given)
         case "ocf", provider, agent if isinstance(find(type_name := f"{AGENT_TYPES}{provider}:{agent}"), Manifest):
-            made = _with_agent(_empty(report, find, name, type_name, element), given)
+            builder = _with_agent(_empty(report, find, name, type_name, element), given)
             report.differs(element, warning("import_replicated_agent", name=name))
         case _:
             return None
-    if made.manifest is not None and not made.manifest.keeps_acknowledged_changes:
-        made.draft.settings["acceptable_loss"] = "any"  # under Pacemaker, a failover could lose changes, too
-    made.require_the_rest(element)
-    return made
+    if builder.manifest is not None and not builder.manifest.keeps_acknowledged_changes:
+        builder.draft.settings["acceptable_loss"] = "any"  # under Pacemaker, a failover could lose changes, too
+    builder.require_the_rest(element)
+    return builder
 
 
 def _conversion(agent: str, given: Pairs) -> Conversion | None:
@@ -256,17 +256,17 @@ def _empty(report: ImportReport, find: FindType, name: str, type_name: str, part
     return NewResource(report, name, type_name, None if isinstance(found, str) else found)
 
 
-def _with_agent(made: NewResource, given: Pairs) -> NewResource:
+def _with_agent(builder: NewResource, given: Pairs) -> NewResource:
     for pair in given.values():
-        made.set_property(pair.part, pair.name, pair.value)
-    return made
+        builder.set_property(pair.part, pair.name, pair.value)
+    return builder
 
 
 def _converted(report: ImportReport, find: FindType, name: str, conversion: Conversion, given: Pairs) -> NewResource:
     manifest = find(conversion.type)
     assert isinstance(manifest, Manifest), "every machine has the built-in types"
-    made = NewResource(report, name, conversion.type, manifest)
-    made.draft.properties |= conversion.defaults
+    builder = NewResource(report, name, conversion.type, manifest)
+    builder.draft.properties |= conversion.defaults
     # If two parameters map to the same property, the later one in the table wins, as in the agent.
     for pair in (given[parameter] for parameter in conversion.names if parameter in given):
         target, value = conversion.names[pair.name], pair.value
@@ -280,33 +280,35 @@ def _converted(report: ImportReport, find: FindType, name: str, conversion: Conv
             report.differs(pair.part, warning("import_setting", setting=f"the label {label}", name=f"resource {name}"))
         elif target == "options" and (found := _CIFS_PASSWORD.subn(r"\1", value))[1]:
             value = found[0].lstrip(",")
-            made.need_secret(pair.part, "password")
-        made.set_property(pair.part, target, [*value.split(",")] if target == "route_tables" else value)
+            builder.need_secret(pair.part, "password")
+        builder.set_property(pair.part, target, [*value.split(",")] if target == "route_tables" else value)
     for pair in given.values():
         if pair.value in conversion.equal.get(pair.name, ()):
             report.unneeded(pair.part)
     if conversion is FILE_SYSTEM:
-        options = str(made.draft.properties.get("options", "")).split(",")
+        options = str(builder.draft.properties.get("options", "")).split(",")
         if rights := [right for right in ("suid", "dev") if not {right, f"no{right}"} & {*options}]:
             added, previous = ",".join(f"no{right}" for right in rights), ",".join(rights)
             report.differs(
                 given["fstype"].part, warning("import_mount_options", name=name, added=added, former=previous)
             )
-    return made
+    return builder
 
 
-def _complete_machine(made: NewResource, primitive: Primitive, given: Pairs) -> None:
+def _complete_machine(builder: NewResource, primitive: Primitive, given: Pairs) -> None:
     """Add a virtual machine's domain name and its live migration URI."""
     definition = given["config"]
     domain = PurePosixPath(definition.value).stem
-    made.set_property(definition.part, "domain", domain)
-    made.report.differs(definition.part, warning("import_domain", name=made.name, domain=domain, file=definition.value))
+    builder.set_property(definition.part, "domain", domain)
+    builder.report.differs(
+        definition.part, warning("import_domain", name=builder.name, domain=domain, file=definition.value)
+    )
     migrates, transport = primitive.meta().get("allow-migrate"), given.get("migration_transport")
     if migrates is not None and migrates.truth:
         scheme = f"qemu+{transport.value}" if transport is not None and transport.value else "qemu"
-        made.set_property(migrates.part, "migrate_to", scheme + "://{node}/system")
-        made.report.carried(migrates.part, f"migrate_to of resource {made.name}")
+        builder.set_property(migrates.part, "migrate_to", scheme + "://{node}/system")
+        builder.report.carried(migrates.part, f"migrate_to of resource {builder.name}")
         if transport is not None:
             transport.part.accept()
     elif transport is not None:
-        made.report.unneeded(transport.part)
+        builder.report.unneeded(transport.part)

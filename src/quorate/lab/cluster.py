@@ -1,6 +1,6 @@
 """Creates a lab, finds it again in later commands, injects faults into it, and removes it.
 
-`Lab.make` first writes the plan and the ledger, which lists everything that the lab changes on the host. So `quorate
+`Lab.create` first writes the plan and the ledger, which lists everything that the lab changes on the host. So `quorate
 lab down` can also remove a partially created lab. A lock on the lab's directory serializes the commands that change it.
 Fault injection methods return the boot time at which the fault began, which locates the fault in a prober's record.
 """
@@ -92,7 +92,7 @@ class Lab:
         return Lab(Plan.read(directory), directory)
 
     @staticmethod
-    def make(
+    def create(
         name: str,
         nodes: int,
         profile: str,

@@ -84,7 +84,7 @@ def _boot_systemd(machine: str, directory: Path, options: Sequence[str]) -> NoRe
     socket.sethostname(machine)
     _mount("--make-rprivate", "/")
     _mount("-t", "tmpfs", "-o", "mode=755", "run", "/run")
-    root = systemd_machine.make_root(machine, directory)
+    root = systemd_machine.create_root(machine, directory)
     print(READY, flush=True)
     _close_outputs()
     signal.sigwait({NETWORKS_CONNECTED})

@@ -37,7 +37,7 @@ def mount(directory: Path) -> None:
     """
     file = directory / FILE
     if not file.exists():
-        _make(file)
+        _create(file)
     # `mount` would reuse the previous device, whose file system is shut down.
     deadline_s = time.monotonic() + RELEASE_TIMEOUT_S
     while devices := _devices(file):
@@ -90,7 +90,7 @@ def run(*argv: str) -> None:
         raise OSError(f"{' '.join(argv)}: {' '.join(done.stderr.split())}")
 
 
-def _make(file: Path) -> None:
+def _create(file: Path) -> None:
     """Create an empty disk atomically: an interrupted attempt leaves no file under the disk's name."""
     unfinished = file.with_suffix(".new")
     with unfinished.open("wb") as disk:

@@ -54,7 +54,7 @@ class Namespaces(SharedKernel):
     def power_on(self, machine: Machine, *, bare: bool = False) -> None:
         """Create a machine and connect its networks. With `bare`, systemd does not start the node."""
         systemd = self._has_systemd(machine)
-        self._make_groups(self._group_of(machine), self._commands_of(machine))
+        self._create_cgroups(self._group_of(machine), self._commands_of(machine))
         directory = self._directory / machine.name
         directory.mkdir(exist_ok=True)
         argv = python_module(
@@ -163,7 +163,7 @@ class Namespaces(SharedKernel):
         cgroup.freeze(self._group_of(machine), frozen=False)
         send(filter(is_stopped, self.processes(machine)), signal.SIGCONT)
 
-    def _make_groups(self, *groups: Path) -> None:
+    def _create_cgroups(self, *groups: Path) -> None:
         for group in (self._group, *groups):
             if not group.exists():
                 self._ledger.record_cgroup(group)

@@ -144,7 +144,7 @@ class Scenario:
             return False
         return len(store["voters_up"]) == count and all(node["state"] != "joining" for node in nodes)
 
-    def make_group(self, preferred: str = "node2", *, failback: bool = True) -> str:
+    def create_group(self, preferred: str = "node2", *, failback: bool = True) -> str:
         """Create and start a group with a web server. Return its address and port."""
         # After a full stop, let the first node that returns start the group immediately, without waiting for the
         # preferred owner. The tests measure takeovers, not waits (decision 0083).

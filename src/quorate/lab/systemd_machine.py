@@ -38,7 +38,7 @@ _CONSOLES: Final = ("getty.target", "console-getty.service", "systemd-pstore.ser
 """Units that are useless without a screen or a kernel of the machine's own."""
 
 
-def make_root(machine: str, directory: Path) -> Path:
+def create_root(machine: str, directory: Path) -> Path:
     """Mount everything that the machine will see, and return its root directory. Raises OSError.
 
     Call this in the machine's mount namespace, where /run is already empty.

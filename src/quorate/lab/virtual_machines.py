@@ -71,7 +71,7 @@ class VirtualMachines(Namespaces):
         own = self._directory / machine.name
         if not own.exists():
             self._make_disks(machine)
-        self._make_groups(self._group_of(machine))
+        self._create_cgroups(self._group_of(machine))
         self._close_ssh(machine)
         options = [f"systemd.mask={systemd_machine.UNIT}"] if bare else []
         argv = qemu.command(self._directory, machine, self._hardware, options, datetime.now(UTC).timestamp())

@@ -14,7 +14,7 @@ CHANGE_ID_PATTERN: Final = f"^[0-7][{_DIGITS}]{{{_LENGTH - 1}}}$"
 """The form of an id, as a regular expression. The first digit is small, because the id has 128 bits."""
 
 
-def make_change_id(time_s: float, random_bytes: bytes) -> str:
+def create_change_id(time_s: float, random_bytes: bytes) -> str:
     """Return a new change ID for this Unix timestamp."""
     number = (int(time_s * 1000) & (1 << 48) - 1) << 80 | int.from_bytes(random_bytes, "big")
     return "".join(_DIGITS[number >> shift & 31] for shift in range(125, -5, -5))

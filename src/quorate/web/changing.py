@@ -210,12 +210,12 @@ class Changing:
         )
         return await self._dialogs.answer(session, await self._screen.summary(session), dialog, form)
 
-    async def make_service(self, request: Request, session: str, form: dict[str, str]) -> Response:
+    async def service_wizard(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the wizard that makes a service highly available."""
         del request
-        return await self._wizards.make_service(session, await self._screen.summary(session), form)
+        return await self._wizards.create_service(session, await self._screen.summary(session), form)
 
-    async def make_quorum(self, request: Request, session: str, form: dict[str, str]) -> Response:
+    async def quorum_wizard(self, request: Request, session: str, form: dict[str, str]) -> Response:
         """Show the quorum wizard."""
         summary, choice = await self._screen.summary(session), request.path_params.get("choice", "")
         response = await self._wizards.choose_quorum(session, summary, request.url.path, choice, form)

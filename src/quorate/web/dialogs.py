@@ -18,7 +18,7 @@ from urllib.parse import quote
 from starlette.responses import RedirectResponse, Response
 
 from quorate.model.base import replace
-from quorate.model.change_id import RANDOM_BYTES, make_change_id
+from quorate.model.change_id import RANDOM_BYTES, create_change_id
 from quorate.model.history import PastChangeView
 from quorate.model.problems import Problem, error
 from quorate.model.resources.node_values import AT
@@ -64,7 +64,7 @@ class Dialogs:
                 problems = (error("name_not_typed", where="typed_name", name=dialog.typed_name),)
             else:
                 try:
-                    await self._make(session, summary.me.time_s, dialog, seen=form.get("seen") or "none", query=query)
+                    await self._commit(session, summary.me.time_s, dialog, seen=form.get("seen") or "none", query=query)
                 except NotDone as refused:
                     has_changed = any(problem.code == "preview_outdated" for problem in refused.problems)
                     problems = () if has_changed else refused.problems
@@ -99,9 +99,11 @@ class Dialogs:
                 raise NotDone(refused.status, (*refused.problems, *others.problems)) from refused
             raise
 
-    async def _make(self, session: str, time_s: float, dialog: Dialog, *, seen: str, query: Mapping[str, str]) -> None:
+    async def _commit(
+        self, session: str, time_s: float, dialog: Dialog, *, seen: str, query: Mapping[str, str]
+    ) -> None:
         """Commit the change and record its result. Raises NotDone."""
-        change_id = make_change_id(time_s, os.urandom(RANDOM_BYTES)) if dialog.has_id else ""
+        change_id = create_change_id(time_s, os.urandom(RANDOM_BYTES)) if dialog.has_id else ""
         own = {"change_id": change_id} if change_id else {}
         made = await self._daemon.change(
             session,

@@ -21,7 +21,7 @@ from quorate.web.pages.remedies import remedy_of
 from quorate.web.protection import csrf_token
 from quorate.web.results import Results
 from quorate.web.service import DaemonClient
-from quorate.web.templating import make_templates
+from quorate.web.templating import create_environment
 from quorate.web.views import Views
 
 
@@ -30,7 +30,7 @@ class Screen:
 
     def __init__(self, daemon: DaemonClient, views: Views, now: ClusterNow, results: Results) -> None:
         self._daemon, self._views, self._now, self._results = daemon, views, now, results
-        self._templates = make_templates()
+        self._templates = create_environment()
         self._templates.filters["listed"] = listed
         self._templates.filters["capitalize_first"] = capitalized
         self._templates.filters["backups_text"] = backups_text

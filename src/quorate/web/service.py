@@ -88,7 +88,7 @@ class DaemonClient:
         response = await self._send(session, "POST", f"/v1/alert-receivers/{quote(receiver, safe='')}/test")
         return decode(response, AlertTest, "answer")
 
-    async def make_token(self, session: str) -> NewToken:
+    async def create_token(self, session: str) -> NewToken:
         """Create a join token for one machine. Raises NotDone."""
         response = await self._send(session, "POST", "/v1/tokens", body=encode(TokenRequest()), changes=True)
         return decode(response, NewToken, "answer")

@@ -20,7 +20,7 @@ def _visible(value: object) -> object:
     return value.translate(_INVISIBLE) if type(value) is str else value
 
 
-def make_templates() -> Environment:
+def create_environment() -> Environment:
     """Return the Jinja environment. It autoescapes HTML, and an undefined value is an error."""
     templates = Environment(
         loader=PackageLoader("quorate.web"),

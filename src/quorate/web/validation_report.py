@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from quorate.output.validation import machine_result, problems_of, result_of
 from quorate.schema.validation import ValidationReport
-from quorate.web.templating import make_templates
+from quorate.web.templating import create_environment
 
 
 def report_as_html(report: ValidationReport) -> str:
     """Return the report as a complete HTML document."""
     return (
-        make_templates()
+        create_environment()
         .get_template("validation.html")
         .render(
             report=report,

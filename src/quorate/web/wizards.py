@@ -51,7 +51,7 @@ class Wizards:
     def __init__(self, daemon: DaemonClient, dialogs: Dialogs, show: Show) -> None:
         self._daemon, self._dialogs, self._show = daemon, dialogs, show
 
-    async def make_service(self, session: str, summary: ClusterSummary, answers: Mapping[str, str]) -> Response:
+    async def create_service(self, session: str, summary: ClusterSummary, answers: Mapping[str, str]) -> Response:
         """Show a step of the wizard that makes a service highly available, or create the service."""
         nodes = tuple(node.name for node in summary.status.nodes)
         answers = _with_exclusions(answers, nodes)
@@ -137,7 +137,7 @@ class Wizards:
         token, problems = None, tuple[Problem, ...]()
         if wants_token:
             try:
-                token = await self._daemon.make_token(session)
+                token = await self._daemon.create_token(session)
             except NotDone as refused:
                 problems = refused.problems
         command = "sudo quorate node join -"

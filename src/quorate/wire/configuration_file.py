@@ -202,8 +202,8 @@ def write_file(configuration: Configuration, comments: Iterable[str] = ()) -> st
 
 
 def _without_defaults(value: Value) -> dict[str, Any]:
-    made: dict[str, Any] = decode(encode(value), dict[str, Any])
-    return made
+    plain: dict[str, Any] = decode(encode(value), dict[str, Any])
+    return plain
 
 
 def _entries(section: str, value: Any) -> Any:  # noqa: ANN401 - JSON is what it is

@@ -24,7 +24,7 @@ REPLY_BYTES: Final = 21
 """Number of bytes after the permit that are echoed."""
 
 
-def make_permit(random: bytes, key: bytes) -> bytes:
+def create_permit(random: bytes, key: bytes) -> bytes:
     """Create a permit from RANDOM_BYTES unpredictable bytes and a heartbeat key."""
     return MARK + random + _mac(random, key)
 

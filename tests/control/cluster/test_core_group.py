@@ -127,7 +127,7 @@ async def made_certificate(world: NodeInMemory) -> None:
     """Make the certificate that the coordinator makes."""
     names = certificate.certificate_names(world.view)
     text, key = sign_for_cluster(world.signer._file_paths.pki, names)
-    record = certificate.make_record(world.view, text, key, world.secret_keys, "cluster", from_site=False)
+    record = certificate.certificate_record(world.view, text, key, world.secret_keys, "cluster", from_site=False)
     await world.put((keys.CLUSTER_CERTIFICATE, record))
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from quorate.core.validation.measurements import Measurements
 from quorate.core.validation.networks import common_networks
-from quorate.core.validation.report import make_report
+from quorate.core.validation.report import build_report
 from quorate.core.validation.storage import unused_disks
 from quorate.model.base import replace
 from quorate.model.problems import error, warning
@@ -56,7 +56,7 @@ def report(
     machines = {name: replace(facts, **(changed or {}).get(name, {})) for name, facts in MACHINES.items()}
     measured_paths = tuple(replace(path, **(paths or {}).get(key, {})) for key, path in PATHS.items())
     values = {"clocks_s": dict.fromkeys(NAMES, 0.1), "names": dict.fromkeys(NAMES, HOSTS), **measured}
-    return make_report(Measurements(machines=machines, paths=measured_paths, **values), "now")  # type: ignore[arg-type]
+    return build_report(Measurements(machines=machines, paths=measured_paths, **values), "now")  # type: ignore[arg-type]
 
 
 def found(given: ValidationReport) -> set[tuple[str, str, str]]:
@@ -203,14 +203,14 @@ def test_machine_that_answers_late_or_never_is_no_second_site(measured: dict[str
 
 
 def test_nothing_is_said_about_machines_that_have_not_answered() -> None:
-    given = make_report(Measurements(machines={}, silent={"n1": "no route to host"}), "now")
+    given = build_report(Measurements(machines={}, silent={"n1": "no route to host"}), "now")
     assert [check.result for check in given.checks] == ["failed", *["not_run"] * 7]
 
 
 def test_new_machine_without_an_answer_is_no_fault_of_the_networks_of_the_cluster() -> None:
     nodes = {name: replace(facts, cluster="alpha") for name, facts in MACHINES.items()}
     cluster: dict[str, Any] = {"cluster": "alpha", "joining": {"n9": ()}, "silent": {"n9": "unknown host"}}
-    given = make_report(Measurements(machines=nodes, logins={"n9": "root@n9"}, **cluster), "now")
+    given = build_report(Measurements(machines=nodes, logins={"n9": "root@n9"}, **cluster), "now")
     (problem,) = (problem for check in given.checks for problem in check.problems)
     assert "ssh root@n9 quorate" in problem.remedy
 

@@ -45,8 +45,8 @@ from quorate.model.users import RoleName, UserCertificate
 from quorate.model.versions import RELEASE
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.witness_log import SeenWitnessLog
-from quorate.node.keys.certificate_signer import CertificateSigner, make_credentials, node_files
-from quorate.node.keys.key_files import first_keys, make_keys
+from quorate.node.keys.certificate_signer import CertificateSigner, issue_credentials, node_files
+from quorate.node.keys.key_files import first_keys, generate_keys
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.service.support_data import SupportData
 from quorate.ports.secret_keys import SecretKeys
@@ -285,9 +285,9 @@ def node_spec(node: int) -> NodeSpec:
 
 def make_pki(file_paths: FilePaths, node: int = 1) -> pki.Issued:
     """Write the certificates and keys of a node. Return the user authority."""
-    key = pki.make_key()
-    request = pki.make_request(key, f"node{node}").decode()
-    credentials = make_credentials(first_keys(make_keys("test", 1)), request, node_spec(node))
+    key = pki.generate_key()
+    request = pki.create_csr(key, f"node{node}").decode()
+    credentials = issue_credentials(first_keys(generate_keys("test", 1)), request, node_spec(node))
     pki.write_files(file_paths.pki, node_files(credentials, key))
     return pki.load_ca(file_paths.pki, key_names.USER_CA, key_names.USER_CA_KEY)
 
@@ -312,8 +312,8 @@ async def faces_world(root: Path, nodes: int = 3) -> AsyncIterator[NodeInMemory]
 
 async def issue_client_certificate(world: NodeInMemory, directory: Path, name: str, role: RoleName) -> None:
     """Issue a certificate for a person, and write it with its key into that folder."""
-    key = pki.make_key()
-    request = pki.make_request(key, name).decode()
+    key = pki.generate_key()
+    request = pki.create_csr(key, name).decode()
     expires_s = int(datetime.now(UTC).timestamp()) + 86_400
     certificate, authority = world.signer.user_certificate(request, name, expires_s)
     files = {"client.pem": certificate.encode(), "client.key": key, "node-ca.pem": authority.encode()}

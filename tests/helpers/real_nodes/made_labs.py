@@ -57,7 +57,7 @@ def namespaced(name: str, nodes: int = 3, *, quorum: str = "") -> Iterator[Scena
     """Run a cluster in namespaces. Every node votes, and also the quorum resource if there is one."""
     with lab_directory():
         scenario = Scenario(
-            Lab.make(name, nodes, PROFILE, namespaces=True, quorum=quorum, console=False), lambda _: None
+            Lab.create(name, nodes, PROFILE, namespaces=True, quorum=quorum, console=False), lambda _: None
         )
         scenario.bring_up()
         yield scenario
@@ -67,21 +67,21 @@ def namespaced(name: str, nodes: int = 3, *, quorum: str = "") -> Iterator[Scena
 def with_systemd(name: str, nodes: int) -> Iterator[Lab]:
     """Prepare machines with a real systemd, without a cluster."""
     with lab_directory():
-        yield Lab.make(name, nodes, PROFILE, namespaces=True, systemd=True)
+        yield Lab.create(name, nodes, PROFILE, namespaces=True, systemd=True)
 
 
 @contextlib.contextmanager
 def machine_alone(name: str, *, systemd: bool) -> Iterator[Lab]:
     """Prepare one machine in namespaces, without a cluster. Needs root."""
     with lab_directory():
-        yield Lab.make(name, 1, PROFILE, namespaces=True, systemd=systemd)
+        yield Lab.create(name, 1, PROFILE, namespaces=True, systemd=systemd)
 
 
 @contextlib.contextmanager
 def on_loopback(name: str, nodes: int, profile: str = PROFILE, *, console: bool = False) -> Iterator[Lab]:
     """Prepare machines on loopback, without a cluster."""
     with lab_directory():
-        yield Lab.make(name, nodes, profile, namespaces=False, console=console)
+        yield Lab.create(name, nodes, profile, namespaces=False, console=console)
 
 
 def seen_from_here(lab: Lab, machine: str | int, path: str = "/var/lib/quorate") -> Path:

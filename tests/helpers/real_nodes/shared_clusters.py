@@ -102,7 +102,7 @@ def _voting(name: str, count: int, *, console: bool = False) -> Iterator[Lab]:
 @contextlib.contextmanager
 def _with_web_server() -> Iterator[Cluster]:
     with namespaced("d-machines", 3) as scenario:
-        scenario.make_group(PREFERRED_NODE)
+        scenario.create_group(PREFERRED_NODE)
         yield Cluster(scenario)
 
 

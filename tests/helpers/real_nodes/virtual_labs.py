@@ -219,7 +219,7 @@ def virtual_machines(count: int, *, disks_mib: Sequence[int] = ()) -> Iterator[M
     """Boot machines that have the package of this source tree, but no cluster. QUORATE_TEST_SLOW sets `slow`."""
     hardware = Hardware(disks_mib, int(os.environ.get("QUORATE_TEST_SLOW", "0")))
     with lab_directory():
-        machines = Machines(Lab.make("virtual", count, "wide", namespaces=True, console=False, hardware=hardware))
+        machines = Machines(Lab.create("virtual", count, "wide", namespaces=True, console=False, hardware=hardware))
         try:
             yield machines
         finally:

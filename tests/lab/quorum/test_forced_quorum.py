@@ -88,7 +88,7 @@ def test_force_quorum_with_a_light_witness_is_refused_without_its_record() -> No
 def test_lost_nodes_that_have_formed_their_own_cluster_give_it_up_when_they_meet_the_forced_one() -> None:
     with namespaced("d-forced4", 3) as three:
         lab, cluster = three.lab, Cluster(three)
-        three.make_group(failback=False)
+        three.create_group(failback=False)
         lab.power_off(1)
         lab.power_on(1, program=None)
         lab.cut(1, "others")

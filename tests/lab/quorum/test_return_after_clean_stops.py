@@ -47,7 +47,7 @@ def until_served(cluster: Cluster, *nodes: str) -> None:
 def test_two_of_three_go_on_with_the_newest_data_and_the_last_voter_rejoins() -> None:
     with namespaced("d-stops1", 3) as three:
         lab, cluster = three.lab, Cluster(three)
-        three.make_group(failback=False)
+        three.create_group(failback=False)
         change_and_shut_down(lab, 1, 2)
         three.cli(3, "group", "create", "by-3")
         copy = seen_from_here(lab, 3) / "copy.tar"
@@ -75,7 +75,7 @@ def test_two_of_three_go_on_with_the_newest_data_and_the_last_voter_rejoins() ->
 def test_first_of_three_goes_on_alone_and_the_last_voter_returns_behind_a_partition() -> None:
     with namespaced("d-stops2", 3) as three:
         lab, cluster = three.lab, Cluster(three)
-        three.make_group(failback=False)
+        three.create_group(failback=False)
         change_and_shut_down(lab, 1, 2, 3)
         start(lab, 1)
         force_as_told(lab, asked=1, on=1)
@@ -116,7 +116,7 @@ def test_node_finds_the_only_voter_although_the_vote_has_moved_while_it_was_off(
 def test_first_of_two_goes_on_without_a_vote_and_the_last_voter_rejoins(quorum: str) -> None:
     with namespaced("d-stops4", 2, quorum=quorum) as two:
         lab, cluster = two.lab, Cluster(two)
-        two.make_group(failback=False)
+        two.create_group(failback=False)
         change_and_shut_down(lab, 1, 2)
         start(lab, 1)
         until_status_says(lab, 1, "waits for node2, which had the only vote")

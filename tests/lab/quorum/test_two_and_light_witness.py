@@ -32,7 +32,7 @@ def two() -> Iterator[Scenario]:
     """Two nodes, a share, a group that prefers node1, and a prober."""
     with namespaced("d-light", 2, quorum="share") as scenario:
         scenario.allow_repeated_failures()  # the same nodes fail many times within minutes
-        scenario.make_group("node1")
+        scenario.create_group("node1")
         start_writer(scenario, "node1", "many", 60.0, count=1_100)  # from now on a temporary member needs a snapshot
         with probing(scenario.lab, TARGET, scenario.record_path):
             yield scenario

@@ -31,7 +31,7 @@ def two() -> Iterator[Scenario]:
     """Two nodes, a quorum storage, a group that prefers node1, and a prober."""
     with namespaced("d-two", 2, quorum="directory") as scenario:
         scenario.allow_repeated_failures()  # the same nodes fail many times within minutes
-        scenario.make_group("node1")
+        scenario.create_group("node1")
         with probing(scenario.lab, TARGET, scenario.record_path):
             yield scenario
         check_probes(scenario.record_path)

@@ -181,7 +181,7 @@ def test_unreadable_cgroup_does_not_count_as_empty(tmp_path: Path) -> None:
 def test_lab_without_root_uses_directories_and_loopback_addresses(directory: Path, tmp_path: Path) -> None:
     """A smoke test: start, find, pause and end a process."""
     programs = stand_ins.make(tmp_path / "programs")
-    lab = Lab.make("plain", 2, "fast", namespaces=False)
+    lab = Lab.create("plain", 2, "fast", namespaces=False)
     machine = lab.machine(1)
     with pytest.MonkeyPatch.context() as environment:
         environment.setenv("PYTHONPATH", str(programs))
@@ -214,7 +214,7 @@ def test_lab_in_a_directory_that_another_user_can_replace_is_neither_created_nor
     directory = directories.users / "lab"
     monkeypatch.setenv(DIRECTORY_ENVIRONMENT, str(directory))
     with pytest.raises(LabError, match="another user can replace it"):
-        Lab.make("other", 1, "fast", namespaces=True)
+        Lab.create("other", 1, "fast", namespaces=True)
     assert not directory.exists()
     directory.mkdir()
     with pytest.raises(LabError, match="another user can replace it"):

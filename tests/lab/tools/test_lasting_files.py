@@ -69,7 +69,7 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     with pytest.MonkeyPatch.context() as environment:
         environment.setenv(DIRECTORY_ENVIRONMENT, str(directory))
         try:
-            yield Lab.make("lasting", 1, "default", namespaces=True)
+            yield Lab.create("lasting", 1, "default", namespaces=True)
         finally:
             clear(directory)
 

@@ -49,7 +49,7 @@ def loop_devices(directory: Path) -> list[str]:
     [(False, "/var/lib/quorate"), pytest.param(True, "/srv/test", marks=pytest.mark.soak)],
 )
 def test_power_loss_keeps_synced_data_and_loses_the_rest(directory: Path, systemd: bool, place: str) -> None:
-    lab = Lab.make("disk", 1, "default", namespaces=True, systemd=systemd)
+    lab = Lab.create("disk", 1, "default", namespaces=True, systemd=systemd)
     if systemd:  # its journal would sync the last name
         shell(lab, "kill -STOP $(systemctl show --value -p MainPID systemd-journald)")
     shell(lab, f"mkdir -p {place} /var/log/quorate; cd {place}; {WRITE} echo last >/var/log/quorate/test.log")
@@ -60,7 +60,7 @@ def test_power_loss_keeps_synced_data_and_loses_the_rest(directory: Path, system
 
 
 def test_power_loss_drops_unsynced_data_of_a_shared_disk(directory: Path) -> None:
-    lab = Lab.make("disk", 1, "default", namespaces=True)
+    lab = Lab.create("disk", 1, "default", namespaces=True)
     disks, mount = SharedDisks(lab, ["one"]), f"mount --mkdir -o commit=600 {path('one')} /run/one; cd /run/one"
     disks.attach(1)
     shell(lab, f"{mount}; {WRITE}")
@@ -75,10 +75,10 @@ def test_power_loss_drops_unsynced_data_of_a_shared_disk(directory: Path) -> Non
 def test_disks_end_with_their_lab_although_a_later_lab_still_runs(
     directory: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    Lab.make("first", 1, "default", namespaces=True)
+    Lab.create("first", 1, "default", namespaces=True)
     assert loop_devices(directory)
     monkeypatch.setenv(DIRECTORY_ENVIRONMENT, str(tmp_path / "later"))
-    later = Lab.make("later", 1, "default", namespaces=True)
+    later = Lab.create("later", 1, "default", namespaces=True)
     try:
         clear(directory)
         until("no loop device is left", lambda: not loop_devices(directory))

@@ -49,7 +49,7 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
         environment.setenv(DIRECTORY_ENVIRONMENT, str(directory))
         environment.setenv("PYTHONPATH", str(programs))
         environment.setenv("PATH", f"{programs}:{os.environ['PATH']}")
-        made = Lab.make("test", 3, "fast", namespaces=True)
+        made = Lab.create("test", 3, "fast", namespaces=True)
         try:
             for number in (1, 2, 3):
                 listen(made, number)
@@ -275,9 +275,9 @@ def test_invalid_lab_commands_are_refused_with_a_reason(lab: Lab) -> None:
         (lambda: lab.cut(1, 1), "connection of node1 with itself"),
         (lambda: lab.cut(1, "client", networks=["a"]), "no chosen network connects"),
         (lambda: lab.cut(1, 2, networks=["z"]), "there is no network 'z'"),
-        (lambda: Lab.make("test", 1, "fast", namespaces=True), "there is already a lab in"),
-        (lambda: Lab.make("Test", 1, "fast", namespaces=True), "is not a valid name for a lab"),
-        (lambda: Lab.make("test", 0, "fast", namespaces=True), "1 to 64 nodes"),
+        (lambda: Lab.create("test", 1, "fast", namespaces=True), "there is already a lab in"),
+        (lambda: Lab.create("Test", 1, "fast", namespaces=True), "is not a valid name for a lab"),
+        (lambda: Lab.create("test", 0, "fast", namespaces=True), "1 to 64 nodes"),
     ):
         with pytest.raises(LabError, match=message):
             order()

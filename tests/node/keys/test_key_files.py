@@ -29,7 +29,7 @@ def directory(tmp_path: Path) -> Path:
 def states(directory: Path) -> list[NodeKeys]:
     """Return the keys before a replacement, and after each of its steps."""
     held = key_files.read_keys(directory)
-    accepted = key_files.accept(held, key_files.make_keys("c", 2))
+    accepted = key_files.accept(held, key_files.generate_keys("c", 2))
     sent = key_files.send(accepted)
     return [held, accepted, sent, key_files.refuse(sent)]
 
@@ -103,8 +103,8 @@ def user_connects(certificate: bytes, key: bytes, directory: Path) -> bool:
 
 def test_users_can_connect_at_every_step_of_a_key_replacement_even_after_a_crash(directory: Path) -> None:
     """A crash can interrupt a step between any two files. Other nodes can be one step ahead or behind."""
-    key = pki.make_key()
-    request = pki.make_request(key, "ann")
+    key = pki.generate_key()
+    request = pki.create_csr(key, "ann")
     issued: dict[pki.Issued, bytes] = {}
     for earlier, later in itertools.pairwise(states(directory)):
         before, after = list(key_files.key_files(earlier).items()), list(key_files.key_files(later).items())

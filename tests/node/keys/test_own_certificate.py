@@ -110,9 +110,7 @@ async def test_running_node_shows_its_new_certificate(tmp_path: Path) -> None:
             authority = pki.Issued(
                 paths.node_ca.read_bytes(), (FilePaths(tmp_path).pki / key_names.NODE_CA_KEY).read_bytes()
             )
-            renewed = pki.sign_node(
-                authority, pki.make_request(paths.key.read_bytes(), "node1"), "node1", ["127.0.0.1"]
-            )
+            renewed = pki.sign_node(authority, pki.create_csr(paths.key.read_bytes(), "node1"), "node1", ["127.0.0.1"])
             paths.certificate.write_bytes(renewed + authority.certificate)
             assert await _shown(server.ports[0]) == before
             server.certificate_renewed()

@@ -14,7 +14,7 @@ from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer
 from quorate.core.network.sessions import Envelope
 from quorate.node.sentinel.heartbeat_sockets import DATAGRAMS_PER_STEP, LOOPBACK_BYTES, HeartbeatSockets
 from quorate.wire.heartbeat import FRAME_LIMIT_BYTES, Frame, seal, unseal
-from quorate.wire.probe_permit import RANDOM_BYTES, REPLY_BYTES, make_permit
+from quorate.wire.probe_permit import RANDOM_BYTES, REPLY_BYTES, create_permit
 
 KEY = b"k" * 32
 ADDRESSES = {
@@ -95,7 +95,7 @@ def test_each_question_gets_one_answer_at_the_address_that_sent_it(selector: sel
 def test_machine_with_a_permit_gets_its_own_bytes_back(selector: selectors.BaseSelector, port: int) -> None:
     """So a machine without a heartbeat key finds out if its packets arrive. Nobody else gets an answer."""
     one, own = Node(1, port, selector), bytes(range(REPLY_BYTES))
-    permit, foreign = (make_permit(b"r" * RANDOM_BYTES, key) for key in (KEY, b"x" * 32))
+    permit, foreign = (create_permit(b"r" * RANDOM_BYTES, key) for key in (KEY, b"x" * 32))
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as machine:
         machine.bind(("127.88.40.9", 0))
         machine.setblocking(False)

@@ -53,8 +53,8 @@ def joined(root: Path) -> WitnessDirectory:
     """Make the files that a witness host has about a cluster. It cannot reach the nodes of this cluster."""
     if not FilePaths(root).pki.exists():
         make_pki(FilePaths(root))
-    key = pki.make_key()
-    request = pki.make_request(key, "third").decode()
+    key = pki.generate_key()
+    request = pki.create_csr(key, "third").decode()
     certificate, authority, _ = CertificateSigner(FilePaths(root)).witness_keys(request, "third", HERE)
     directory = WitnessDirectory(witness_root(FilePaths(root)) / "c")
     files = {key_names.NODE_CA: authority.encode(), key_names.NODE: certificate.encode(), key_names.NODE_KEY: key}
@@ -212,7 +212,7 @@ async def test_witness_host_renews_its_certificate_and_a_node_warns_if_this_fail
         assert problem is not None
         assert problem.code == "witness_certificate_expires"
         enrolled = EnrolledWitness(name="third", address=HERE, peer_port=before.peer_port, keys_number=1)
-        await world.put((keys.WITNESS + pki.request_key_hash(pki.make_request(key, "third")), enrolled))
+        await world.put((keys.WITNESS + pki.request_key_hash(pki.create_csr(key, "third")), enrolled))
         server = ApiServer()
         await server.start(world, None, [(HERE, 0)], TlsPaths.in_directory(FilePaths(tmp_path).pki))
         directory.write_record(replace(before, nodes=(witnessed(1, api_port=server.ports[0], key=world.public_key),)))

@@ -391,11 +391,11 @@ class EtcdClient:
 
 
 def _digest(response: RangeResponse) -> str:
-    made = hashlib.sha256()
+    hasher = hashlib.sha256()
     for item in response.kvs:
         head = f"{len(item.key)} {len(item.value)} {item.create_revision} {item.mod_revision} "
-        made.update(head.encode() + item.key + item.value)
-    return made.hexdigest()
+        hasher.update(head.encode() + item.key + item.value)
+    return hasher.hexdigest()
 
 
 def _decode(content: bytes, kind: type[AnyMessage]) -> AnyMessage:

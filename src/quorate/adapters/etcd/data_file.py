@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.etcd.log_end import UnreadableLog, has_taken_other_id, read_log_end
-from quorate.files.paths import fsync_directory, make_folder
+from quorate.files.paths import create_directory, fsync_directory
 
 _PAGE: Final = struct.Struct("=QHHI")
 """Page header: ID, flags, element count, overflow pages."""
@@ -69,7 +69,7 @@ def copy_for_new_cluster(source: Path, target: Path) -> None:
     """
     path = data_file(target)
     target.mkdir(mode=0o700)
-    make_folder(path.parent)
+    create_directory(path.parent)
     shutil.copy(data_file(source), path)
     with _opened(path, write=True) as tree:
         for name in tree.buckets.keys() & {b"members", b"members_removed", b"alarm"}:

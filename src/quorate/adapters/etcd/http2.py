@@ -74,12 +74,12 @@ class Connection(asyncio.Protocol):
         With `tls`, the server's certificate must match `host`, and `tls` must offer h2 by ALPN.
         """
 
-        def make() -> Connection:
+        def factory() -> Connection:
             reached.set()
             return cls()
 
-        _, made = await asyncio.get_running_loop().create_connection(make, host, port, ssl=tls)
-        return made
+        _, connection = await asyncio.get_running_loop().create_connection(factory, host, port, ssl=tls)
+        return connection
 
     @property
     def is_free(self) -> bool:

@@ -44,7 +44,7 @@ def namespaces() -> int:
     return kernel.CLONE_NEWPID | (0 if os.geteuid() == 0 else kernel.CLONE_NEWUSER)
 
 
-def make_first_process(kinds: int, cgroup: str, wake: int, status: int) -> None:
+def fork_init_process(kinds: int, cgroup: str, wake: int, status: int) -> None:
     """Fork the init process of a new sandbox, with the namespace flags `kinds`.
 
     Given a `cgroup` directory, the process is instead the guard of a machine sandbox (`guard_process`). `wake`

@@ -26,7 +26,7 @@ from typing import Final, assert_never
 
 from quorate.adapters.process import kernel
 from quorate.adapters.process.account import Account
-from quorate.adapters.process.first_process import make_first_process, namespaces
+from quorate.adapters.process.first_process import fork_init_process, namespaces
 from quorate.adapters.process.output import PERIOD_S, Output
 from quorate.adapters.process.program_start import (
     Entrance,
@@ -161,7 +161,7 @@ class _Helper:
             match request:
                 case OpenSandbox(cgroup):
                     kinds = self._entrance.kinds & kernel.CLONE_NEWNS if cgroup else self._entrance.kinds
-                    make_first_process(kinds, cgroup, *files)
+                    fork_init_process(kinds, cgroup, *files)
                 case AdoptSandbox(sandbox, cgroup):
                     handle = self._sandboxes[sandbox] = files.pop()
                     self._poll.register(handle, select.EPOLLIN)

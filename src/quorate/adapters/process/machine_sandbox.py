@@ -133,7 +133,7 @@ async def open_machine_sandbox(helper: Helper, parent: Path) -> MachineSandbox:
     """Create a cgroup below `parent`, and its guard process. Raises LaunchFailed."""
     directory = parent / f"{SANDBOX_PREFIX}{uuid.uuid4().hex[:12]}"
 
-    def make(helper: Helper, pid: int, guard_input: int, guard_output: int) -> MachineSandbox:
+    def create(helper: Helper, pid: int, guard_input: int, guard_output: int) -> MachineSandbox:
         os.close(guard_output)
         try:
             directory.mkdir()  # only now, because the guard removes it if the host dies
@@ -143,4 +143,4 @@ async def open_machine_sandbox(helper: Helper, parent: Path) -> MachineSandbox:
             os.waitpid(pid, 0)
             raise LaunchFailed(f"the cgroup {directory} cannot be created: {problem}") from problem
 
-    return await open_sandbox(helper, OpenSandbox(str(directory)), make)
+    return await open_sandbox(helper, OpenSandbox(str(directory)), create)

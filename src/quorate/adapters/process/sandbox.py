@@ -191,10 +191,10 @@ class Sandbox:
 S = TypeVar("S", bound=Sandbox)
 
 
-async def open_sandbox(helper: Helper, request: OpenSandbox, make: Callable[[Helper, int, int, int], S]) -> S:
-    """Create a sandbox and its init process. `make` is the sandbox class or factory. Raises LaunchFailed."""
+async def open_sandbox(helper: Helper, request: OpenSandbox, factory: Callable[[Helper, int, int, int], S]) -> S:
+    """Create a sandbox and its init process. `factory` is the sandbox class or factory. Raises LaunchFailed."""
     # On cancellation the init process may already exist. So finish the start, then kill it.
-    opening = start_task(_open(helper, request, make), "new sandbox", raises=Exception)
+    opening = start_task(_open(helper, request, factory), "new sandbox", raises=Exception)
     try:
         return await asyncio.shield(opening)
     except asyncio.CancelledError:
@@ -202,7 +202,7 @@ async def open_sandbox(helper: Helper, request: OpenSandbox, make: Callable[[Hel
         raise
 
 
-async def _open(helper: Helper, request: OpenSandbox, make: Callable[[Helper, int, int, int], S]) -> S:
+async def _open(helper: Helper, request: OpenSandbox, factory: Callable[[Helper, int, int, int], S]) -> S:
     while True:
         wake_end, wake = os.pipe()
         status, status_end = os.pipe()
@@ -210,7 +210,7 @@ async def _open(helper: Helper, request: OpenSandbox, make: Callable[[Helper, in
         said = (await read_until(status, f"{READY}\n".encode())).decode(errors="replace")
         pid, _, result = said.partition("\n")
         if result == f"{READY}\n":
-            return make(helper, int(pid), wake, status)
+            return factory(helper, int(pid), wake, status)
         os.close(wake)
         os.close(status)
         if int(pid or 0):

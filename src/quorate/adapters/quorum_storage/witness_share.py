@@ -102,18 +102,18 @@ class Share:
         if not self._path.is_dir():
             self._path.mkdir(exist_ok=True)
             try_fsync_directory(self._share)
-        made = self._path / f".new-{secrets.token_hex(8)}"
-        made.mkdir()
+        staging = self._path / f".new-{secrets.token_hex(8)}"
+        staging.mkdir()
         try:
-            _write_through(made / "record", encode(wanted))
+            _write_through(staging / "record", encode(wanted))
             try:
-                made.rename(self._directory(wanted.generation))
+                staging.rename(self._directory(wanted.generation))
             except OSError:
                 if self._directory(wanted.generation).is_dir():
                     return self._read() == wanted  # a retransmitted rename fails although the first one succeeded
                 raise
         finally:
-            shutil.rmtree(made, ignore_errors=True)
+            shutil.rmtree(staging, ignore_errors=True)
         try_fsync_directory(self._path)
         for generation in self._generations()[:-KEPT_GENERATIONS]:
             shutil.rmtree(self._directory(generation), ignore_errors=True)

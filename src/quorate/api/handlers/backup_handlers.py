@@ -54,8 +54,8 @@ async def show_difference(call: Call[NoInput]) -> Difference:
 
 async def revert_change(call: Call[RevertRequest]) -> ChangeResponse:
     """Revert one change. The path contains the id or revision of the change."""
-    if call.made is not None:
-        done = call.made.result
+    if call.committed is not None:
+        done = call.committed.result
     else:
         done = await reverting.revert_change(call.context, call.name, call.change_context(), force=call.body.force)
     return ChangeResponse(id=done.id, name=done.name, changed=done.changed, outcome="done", warnings=done.warnings)

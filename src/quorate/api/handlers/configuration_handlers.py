@@ -77,8 +77,8 @@ async def compare_file(call: Call[ConfigurationRequest]) -> ConfigurationDiffere
 
 async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
     """Apply a configuration file atomically, with one entry in the history."""
-    if call.made is not None:
-        return await call.run_change(_use_once(Change((), (), call.made.result)))
+    if call.committed is not None:
+        return await call.run_change(_use_once(Change((), (), call.committed.result)))
     context = call.context
     wanted, content = await context.workers["plans"].run(read_configuration, call.body.text)
     violations = dict[str, Sequence[Problem]]()
@@ -114,7 +114,7 @@ async def _plan_and_commit(call: Call[ConfigurationRequest], given: FileInput, c
         raise Refused([error("worker_busy", seconds=f"{PLAN_LOCK_TIMEOUT_S:g}")]) from None
     with contextlib.ExitStack() as turn:
         turn.callback(call.context.plan_lock.release)
-        call = replace(call, on_made=turn.close)  # the next file does not wait until the groups are online
+        call = replace(call, on_committed=turn.close)  # the next file does not wait until the groups are online
         for _ in range(MAX_PLANS):
             with contextlib.suppress(_PlanOutdated):
                 return await call.run_change(_use_once(await _plan(call, given, content)), _states_reached)

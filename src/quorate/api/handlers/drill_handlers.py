@@ -18,7 +18,7 @@ async def start_drill(call: Call[NewDrill]) -> ChangeResponse:
 
     A preview shows the effects of the failure. Its warnings say why the drill would be refused now.
     """
-    found = [] if call.made is not None else await _check_drill(call)  # a committed drill is not checked again
+    found = [] if call.committed is not None else await _check_drill(call)  # a committed drill is not checked again
     if found and not call.is_preview:
         raise Refused(found)
     return await call.run_change(

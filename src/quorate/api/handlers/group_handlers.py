@@ -103,8 +103,8 @@ async def destroy_group(call: Call[NoInput]) -> ChangeResponse:
 
     If the group does not stop in time, nothing is deleted.
     """
-    if call.made is not None:
-        return _destroyed(call.made.result)
+    if call.committed is not None:
+        return _destroyed(call.committed.result)
     timeout_s = call.wait_s if call.wait_s is not None else DESTROY_WAIT_S
     ignore = call.flag("ignore_locked")
 
@@ -216,7 +216,7 @@ async def register_type(call: Call[TypeCode]) -> ChangeResponse:
     def command(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
         return registered_types.register_type(view, name, call.body, change_context)
 
-    if call.made is None and not call.is_preview:
+    if call.committed is None and not call.is_preview:
         # Load the code again, in a thread: a module that it imports may have been installed since the last attempt.
         change_context = replace(call.change_context(), preview=True)
         if command(call.context.view, change_context).writes:

@@ -51,8 +51,8 @@ async def create_token(call: Call[TokenRequest]) -> NewToken:
 
 async def revoke_token(call: Call[NoInput]) -> ChangeResponse:
     """Revoke a join token. The path contains the token's id or a prefix of it."""
-    if call.made is not None:
-        done = call.made.result
+    if call.committed is not None:
+        done = call.committed.result
     else:
         key = await tokens.stored_key(call.context, call.name)
         done = await execute_with_snapshot(

@@ -80,7 +80,7 @@ async def fence_node(call: Call[NoInput]) -> ChangeResponse:
     """Power off a node with its fence devices. Its groups fail over as after a power loss."""
     context = call.context
     node = require(find_node, context.view, call.name)
-    is_repeated = call.made is not None  # the machine may have rebooted since
+    is_repeated = call.committed is not None  # the machine may have rebooted since
     noted = await call.run_change(
         lambda view, change_context: fencing.record_request(view, call.name, context.node, change_context)
     )

@@ -12,7 +12,7 @@ from typing import Any, Final, Protocol
 from urllib.parse import unquote
 from uuid import UUID
 
-from quorate.api.call import ONE_CHANGE, Call, Command, MakeCondition, always_met
+from quorate.api.call import ONE_CHANGE, Call, Command, ConditionFactory, always_met
 from quorate.api.inputs import read_fields
 from quorate.control.execution.access import Role, require_role
 from quorate.control.execution.change import Change, ChangeContext, ChangeResult, with_audit_record
@@ -75,7 +75,7 @@ class _Part(LocalValue):
     """One change of the batch, not yet executed."""
 
     command: Command
-    until: MakeCondition | None
+    until: ConditionFactory | None
     id: str
     """The id of the object that the change may create."""
     group: str = ""
@@ -89,7 +89,7 @@ class _NotedCall(Call[Any]):
 
     @override
     async def run_change(
-        self, command: Command, until: MakeCondition | None = always_met, *, steady: bool = False
+        self, command: Command, until: ConditionFactory | None = always_met, *, steady: bool = False
     ) -> ChangeResponse:
         """Add the change to `parts`."""
         del steady
@@ -97,7 +97,7 @@ class _NotedCall(Call[Any]):
         return ChangeResponse(id="", name="", changed=False, outcome="noted")
 
 
-def make_several_changes(routes: Iterable[SingleRoute]) -> Callable[[Call[SeveralChanges]], Awaitable[ChangeResponse]]:
+def batch_handler(routes: Iterable[SingleRoute]) -> Callable[[Call[SeveralChanges]], Awaitable[ChangeResponse]]:
     """Return the handler that batches changes to these routes."""
     known = tuple(route for route in routes if route.handler in ONE_CHANGE)
 

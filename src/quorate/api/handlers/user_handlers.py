@@ -79,7 +79,7 @@ async def make_sign_in_link(call: Call[NoInput]) -> SignInLinkResponse:
     own = sessions.hash_of(code)
     await execute(
         call.context,
-        lambda view, change_context: sessions.make_link(view, call.caller, call.context.node, own, change_context),
+        lambda view, change_context: sessions.create_link(view, call.caller, call.context.node, own, change_context),
         call.change_context(),
     )
     return SignInLinkResponse(code=code, lasts_s=LINK_S, addresses=_console_addresses(call.context))

@@ -69,8 +69,8 @@ def certificate(session: Session, name: str, role: str, days: int, folder: str) 
     if not folder:
         folder = file_name(f"{session.fetch(ClusterStatus, 'cluster').name}-{name}")
     directory_path = Path(folder)
-    key = pki.make_key()
-    request = pki.make_request(key, "user").decode()
+    key = pki.generate_key()
+    request = pki.create_csr(key, "user").decode()
     request_body = UserCertificateRequest(name=name, role=role, certificate_request=request, days=days)
     with new_directory(directory_path) as opened:
         issued = session.cluster.request(IssuedCertificate, "POST", "users", body=request_body)

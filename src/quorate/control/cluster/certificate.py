@@ -51,7 +51,7 @@ def needs_new_certificate(view: ClusterView, now_s: float) -> bool:
     return is_known_outside or not set(wanted) <= set(current.names) or current.expires_s - now_s < RENEW_S
 
 
-def make_record(
+def certificate_record(
     view: ClusterView, certificate: str, key: str, secret_keys: SecretKeys, set_by: str, *, from_site: bool
 ) -> ClusterCertificate:
     """Build the record of a certificate, with its key encrypted. Raises CannotOpen or ValueError."""
@@ -82,7 +82,7 @@ def use_given_certificate(
     """
     cluster, known = cluster_record(view).record, view.cluster_certificate
     assert change_context.secret_keys is not None, "who makes such a change gives it the keys"
-    made = make_record(
+    made = certificate_record(
         view, request.certificate, request.key, change_context.secret_keys, change_context.audit_id, from_site=True
     )
     if made.expires_s <= change_context.at_s:

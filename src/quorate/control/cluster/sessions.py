@@ -129,7 +129,7 @@ def extended(session: SignedIn, now_s: float) -> SignedIn | None:
     return replace(session, until_s=until_s)
 
 
-def make_link(
+def create_link(
     view: ClusterView, caller: Caller, own_node: int, code: str, change_context: ChangeContext
 ) -> Change[SignInLink]:
     """Create a one-time sign-in link for the caller. `code` is the hash of the code in the link.

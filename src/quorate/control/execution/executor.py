@@ -20,7 +20,7 @@ from quorate.control.execution.resource_types import with_types_read
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, replace
-from quorate.model.change_id import RANDOM_BYTES, make_change_id
+from quorate.model.change_id import RANDOM_BYTES, create_change_id
 from quorate.model.problems import Refused, error
 from quorate.model.records import Absent, Committed, Guard, Put, Snapshot, Unchanged, guard
 from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreRefused, StoreUnavailable
@@ -116,7 +116,7 @@ def new_change_context(
         at=context.wall_time(),
         at_s=at_s,
         id=str(uuid.UUID(bytes=context.entropy(16), version=4)),
-        audit_id=change_id or make_change_id(at_s, context.entropy(RANDOM_BYTES)),
+        audit_id=change_id or create_change_id(at_s, context.entropy(RANDOM_BYTES)),
         preview=preview,
         types=context.types,
         secret_keys=context.secret_keys,

@@ -23,7 +23,7 @@ MAX_ID_AGE_S: Final = 300.0
 are kept longer (`core.history_retention`), so a retried request always finds its record."""
 
 
-async def find_made_change(context: Context, change_id: str, author: str) -> StartedChange[ChangeResult] | None:
+async def find_committed_change(context: Context, change_id: str, author: str) -> StartedChange[ChangeResult] | None:
     """Return the change with this id, or None if it has not been committed.
 
     First wait until the cache has caught up with the store, to account for an earlier attempt on another node. Raise

@@ -146,14 +146,14 @@ def _restart_warnings(
     """Return a warning if a resource looks healthy, but was recently restarted several times."""
     assignment, period_s = assignment_of(view, resource.group), resource.restart_period_ms / 1000
     is_recent = not period_s or wall_s - status.failed_at_s < period_s
-    if assignment is None or status.state != "online" or status.restarts_made < 2 or not is_recent:
+    if assignment is None or status.state != "online" or status.completed_restarts < 2 or not is_recent:
         return []
     return [
         warning(
             "resource_restarts",
             where=f"resource.{view.resource_name(resource)}",
             resource=view.resource_name(resource),
-            times=times(status.restarts_made),
+            times=times(status.completed_restarts),
             node=node_name(view, assignment.owner),
             at=format_at_time(view, wall_s, status.failed_at_s),
             detail=status.last_failure or "no details",

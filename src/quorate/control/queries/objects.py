@@ -190,7 +190,7 @@ def view_resource(view: ClusterView, spec: ResourceSpec) -> ResourceView:
         owner=node_name(view, assignment.owner) if assignment else "",
         detail=status.detail,
         health_check=check_state_text(spec, status),
-        restarts=status.restarts_made,
+        restarts=status.completed_restarts,
         failures=failure_counts(view, spec),
         changed_at=utc_text(status.changed_at_s) if status.changed_at_s else "",
         last_failure=status.last_failure,

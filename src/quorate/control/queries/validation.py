@@ -9,7 +9,7 @@ from quorate.control.execution.read_context import ReadContext
 from quorate.control.nodes.join import joining_problems
 from quorate.control.queries.status import cluster_status
 from quorate.core.validation.measurements import Measurements
-from quorate.core.validation.report import make_report
+from quorate.core.validation.report import build_report
 from quorate.model.enrolment import EnrolmentRequest
 from quorate.model.problems import Problem, Refused, error
 from quorate.schema.networks import PathView
@@ -37,7 +37,7 @@ def validation_report(
         cluster=status.name,
         cluster_problems=(*status.problems, *status.advice),
     )
-    return make_report(measured, at)
+    return build_report(measured, at)
 
 
 def joining_refusals(context: Context, machines: Mapping[str, EnrolmentRequest]) -> dict[str, tuple[Problem, ...]]:

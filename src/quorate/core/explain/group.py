@@ -505,8 +505,8 @@ def _resource_text(view: ClusterView, name: str, resource: str, group: str, stat
     if state is None:
         return f"the owner has not reported the state of resource {name} yet"
     text = f"resource {name} {resource_state_text(state.state)}"
-    if state.restarts_made:
-        text += f" after {counted(state.restarts_made, 'restart')}"
+    if state.completed_restarts:
+        text += f" after {counted(state.completed_restarts, 'restart')}"
     if detail := state.detail or (state.last_failure if state.restarts else ""):
         text += f": {detail.removesuffix('.')}"
     missing = missing_providers(

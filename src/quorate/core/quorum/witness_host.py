@@ -54,14 +54,14 @@ class MemberDataLost(LocalValue):
 WitnessHostDecision = RunMember | CreateMember | NoMember | MemberDataLost
 
 
-def witness_decision(listed: Iterable[ListedMember], kept: int, made: frozenset[int]) -> WitnessHostDecision:
+def witness_decision(listed: Iterable[ListedMember], kept: int, created: frozenset[int]) -> WitnessHostDecision:
     """Return what the witness host must do for the cluster now.
 
     `listed` are the members at this host's address in all available lists. `kept` is the member whose data are on this
-    host; 0 if the host has no data. `made` are all members that were ever created on this host.
+    host; 0 if the host has no data. `created` are all members that were ever created on this host.
     """
     seen = tuple(listed)
-    fresh = [m.id for m in seen if m.learner and not m.started and m.id not in made]
+    fresh = [m.id for m in seen if m.learner and not m.started and m.id not in created]
     if fresh:
         return CreateMember(fresh[0], previous=kept)
     if kept:
@@ -69,6 +69,6 @@ def witness_decision(listed: Iterable[ListedMember], kept: int, made: frozenset[
     return MemberDataLost(seen[0].id) if seen else NoMember()
 
 
-def forgotten_members(listed: Iterable[ListedMember], made: frozenset[int]) -> frozenset[int]:
+def forgotten_members(listed: Iterable[ListedMember], created: frozenset[int]) -> frozenset[int]:
     """Return the members that ran at this address but are unknown to this disk, because it was rolled back."""
-    return frozenset(member.id for member in listed if member.started and member.id not in made)
+    return frozenset(member.id for member in listed if member.started and member.id not in created)

@@ -28,7 +28,7 @@ CHECKS: Final[tuple[Check, ...]] = (
 )
 
 
-def make_report(measured: Measurements, at: str) -> ValidationReport:
+def build_report(measured: Measurements, at: str) -> ValidationReport:
     """Return the report about these measurements. `at` is the time of the report."""
     checks = tuple(check(measured) for check in CHECKS)
     if not measured.machines:

@@ -38,7 +38,7 @@ def check_on_machine(
         raise LabError("check_needs_root", type=manifest.name)
     name = f"type-{secrets.token_hex(3)}"
     say("creating a machine")
-    lab = Lab.make(name, 1, "fast", namespaces=True, systemd="unit" in manifest.handle_kinds)
+    lab = Lab.create(name, 1, "fast", namespaces=True, systemd="unit" in manifest.handle_kinds)
     try:
         target = manifest.name
         if file is not None:

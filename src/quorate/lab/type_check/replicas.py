@@ -293,7 +293,7 @@ def check_replicas(
         raise LabError("check_needs_root", type=manifest.name)
     prefer_own_programs()
     say("starting three nodes")
-    lab = Lab.make(f"type-{secrets.token_hex(3)}", 3, "default", namespaces=True, console=False)
+    lab = Lab.create(f"type-{secrets.token_hex(3)}", 3, "default", namespaces=True, console=False)
     try:
         scenario = Scenario(lab, lambda _: None)
         scenario.bring_up()

@@ -36,8 +36,8 @@ def values_on(values: Mapping[str, V], node: str) -> dict[str, V]:
 
 def with_nodes(values: Mapping[str, V], translate: Callable[[str], str | None]) -> dict[str, V]:
     """Return the values with the node in each key translated. Drop those for which `translate` returns None."""
-    made = general_values(values)
+    translated = general_values(values)
     for key, value in values.items():
         if AT in key and (node := translate(node_of(key))) is not None:
-            made[f"{property_of(key)}{AT}{node}"] = value
-    return made
+            translated[f"{property_of(key)}{AT}{node}"] = value
+    return translated

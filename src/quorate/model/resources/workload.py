@@ -388,7 +388,7 @@ class ResourceStatus(Value, frozen=True, kw_only=True):
     """How long the last stop of the resource took, on any node. 0: not known."""
 
     @property
-    def restarts_made(self) -> int:
+    def completed_restarts(self) -> int:
         """The number of restarts on this node within the period, without one that waits for its delay."""
         return self.restarts - bool(self.restart_at_s)
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from quorate.files.paths import fsync_directory, make_folder
+from quorate.files.paths import create_directory, fsync_directory
 from quorate.model.base import Damaged, Value, decode, encode
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused, error
@@ -50,7 +50,7 @@ class SavedCluster(Value, frozen=True, kw_only=True):
 
 def write_file(path: Path, data: bytes, *, mode: int = 0o600) -> None:
     """Replace a file atomically and durably."""
-    make_folder(path.parent)
+    create_directory(path.parent)
     temporary = path.with_name(path.name + ".new")
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, mode)
     try:

@@ -83,9 +83,9 @@ def temporary_member_certificate(
     from quorate.adapters import pki  # a large module, and most daemons never sign anything
 
     ca = pki.load_ca(file_paths.pki, key_names.NODE_CA, key_names.NODE_CA_KEY)
-    key = pki.make_key()
+    key = pki.generate_key()
     addresses = {spec.name: spec.fabric_address for spec in replaced_nodes}
     spec = replace(own, addresses={**own.addresses, **addresses})
-    certificate = issue_node_certificate(ca, pki.make_request(key, spec.name), spec)
+    certificate = issue_node_certificate(ca, pki.create_csr(key, spec.name), spec)
     pki.write_files(directory, {key_names.NODE: certificate, key_names.NODE_KEY: key})
     return MemberTls(directory / key_names.NODE, directory / key_names.NODE_KEY, file_paths.pki / key_names.NODE_CA)

@@ -68,7 +68,7 @@ class CertificateSigner:
 
     def credentials(self, certificate_request: str, node: NodeSpec) -> Credentials:
         """Sign the node's certificate, and add the keys that all nodes share."""
-        return make_credentials(self.shared_keys(), certificate_request, node)
+        return issue_credentials(self.shared_keys(), certificate_request, node)
 
     def user_certificate(self, certificate_request: str, name: str, expires_s: int) -> tuple[str, str]:
         """Sign a user's certificate. Return it and the node CA's certificates, both in PEM."""
@@ -106,12 +106,12 @@ def sign_for_cluster(pki_directory: Path, host_names: Iterable[str]) -> tuple[st
     """
     from quorate.adapters import pki
 
-    ca, key = pki.load_ca(pki_directory, key_names.NODE_CA, key_names.NODE_CA_KEY), pki.make_key()
+    ca, key = pki.load_ca(pki_directory, key_names.NODE_CA, key_names.NODE_CA_KEY), pki.generate_key()
     certificate = pki.sign_cluster(ca, key, host_names)
     return (certificate + ca.certificate).decode(), key.decode()
 
 
-def make_credentials(held: NodeKeys, certificate_request: str, node: NodeSpec) -> Credentials:
+def issue_credentials(held: NodeKeys, certificate_request: str, node: NodeSpec) -> Credentials:
     """Return the certificate for a new node's key, together with the keys that all nodes share."""
     from quorate.adapters import pki
 

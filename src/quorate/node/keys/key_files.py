@@ -25,7 +25,7 @@ FIRST: Final = KeyStatus(number=1, step="done")
 """The progress recorded for the cluster's initial keys."""
 
 
-def make_keys(cluster_id: str, number: int) -> SharedKeys:
+def generate_keys(cluster_id: str, number: int) -> SharedKeys:
     """Generate a new set of the keys that all nodes share."""
     import os
 
@@ -160,7 +160,7 @@ def write_keys(directory: Path, held: NodeKeys, own: NodeSpec) -> None:
     from quorate.adapters import pki
 
     ca = pki.select_signing_ca(held.node_authorities, held.node_authority_key.encode())
-    request = pki.make_request((directory / key_names.NODE_KEY).read_bytes(), own.name)
+    request = pki.create_csr((directory / key_names.NODE_KEY).read_bytes(), own.name)
     certificate = issue_node_certificate(ca, request, own)
     files = {key_names.API: certificate + ca.certificate, key_names.NODE: certificate, **key_files(held)}
     for name, content in files.items():

@@ -232,7 +232,7 @@ class KeyReplacementTask:
             node for node in holders(change, self._statuses(), self._view.authority.up()) if node != self._node
         ]
         if not nodes_with_keys:
-            return await in_thread(key_files.make_keys, self._context.identity.cluster_id, change.number)
+            return await in_thread(key_files.generate_keys, self._context.identity.cluster_id, change.number)
         responses = await self._others(nodes_with_keys)
         return next((one.coming for one in responses if one.coming and one.coming.number == change.number), None)
 

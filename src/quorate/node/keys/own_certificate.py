@@ -33,7 +33,7 @@ def renew_certificate(file_paths: FilePaths, *, always: bool) -> str:
         reason = reason or ("an operator requested it" if always else "")
         if reason:
             ca = pki.load_ca(file_paths.pki, key_names.NODE_CA, key_names.NODE_CA_KEY)
-            request = pki.make_request((file_paths.pki / key_names.NODE_KEY).read_bytes(), spec.name)
+            request = pki.create_csr((file_paths.pki / key_names.NODE_KEY).read_bytes(), spec.name)
             renewed = issue_node_certificate(ca, request, spec)
             write_file(file_paths.pki / key_names.API, renewed + ca.certificate, mode=0o644)
             write_file(file_paths.pki / key_names.NODE, renewed, mode=0o644)

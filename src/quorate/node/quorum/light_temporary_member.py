@@ -58,7 +58,7 @@ class LightTemporaryMember:
         if not members:
             return "this node's etcd member does not list both voters"
         self._stopped = False
-        await in_thread(self._make_folder)
+        await in_thread(self._reset_directory)
         tls = await in_thread(temporary_member_certificate, context.file_paths, own, (other,), self._directory / "pki")
         settings = member_settings(
             other,
@@ -92,7 +92,7 @@ class LightTemporaryMember:
         await in_thread(shutil.rmtree, self._directory, ignore_errors=True)
         self.replaced_node, self._stopped = None, True
 
-    def _make_folder(self) -> None:
+    def _reset_directory(self) -> None:
         shutil.rmtree(self._directory, ignore_errors=True)
         self._directory.mkdir(parents=True, mode=0o700)
 

@@ -35,8 +35,8 @@ from quorate.model.users import MAX_DAYS, UserCertificate
 from quorate.model.versions import RELEASE
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
-from quorate.node.keys.certificate_signer import make_credentials, node_files
-from quorate.node.keys.key_files import first_keys, make_keys
+from quorate.node.keys.certificate_signer import issue_credentials, node_files
+from quorate.node.keys.key_files import first_keys, generate_keys
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.setup.install import NodeInstallation, address_problems, chosen_ports, found, machine_problems
 from quorate.node.setup.progress import ProgressReports, Report
@@ -97,14 +97,14 @@ def create_cluster(
     progress.end(50)
     progress.start("create the keys", options.name)
     node = saved.nodes[0]
-    held = first_keys(make_keys(cluster_id, 1))
-    key = pki.make_key()
-    request = pki.make_request(key, node.name)
+    held = first_keys(generate_keys(cluster_id, 1))
+    key = pki.generate_key()
+    request = pki.create_csr(key, node.name)
     node = replace(node, public_key=pki.request_key_hash(request))
-    credentials = make_credentials(held, request.decode(), node)
+    credentials = issue_credentials(held, request.decode(), node)
     identity = Identity(cluster_id=cluster_id, cluster_name=options.name, node=node.node, name=node.name)
-    own_key = pki.make_key()
-    own_request = pki.make_request(own_key, ADMINISTRATOR)
+    own_key = pki.generate_key()
+    own_request = pki.create_csr(own_key, ADMINISTRATOR)
     record = _first_user()
     saved = replace(saved, nodes=(node,), users={pki.request_key_hash(own_request): record})
     progress.end(80)

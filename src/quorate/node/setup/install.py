@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.pki import write_files
-from quorate.files.paths import fsync_directory, make_folder
+from quorate.files.paths import create_directory, fsync_directory
 from quorate.model.base import LocalValue, encode
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.node.config import settings as node_settings
@@ -197,7 +197,7 @@ def _undo(file_paths: FilePaths) -> None:
 
 
 def _stage(staging: Path, installation: NodeInstallation) -> None:
-    make_folder(staging.parent)
+    create_directory(staging.parent)
     staging.mkdir(mode=0o700)
     write_files(staging / "pki", installation.pki)
     files = {"replica.json": encode(installation.saved_cluster), "identity.json": encode(installation.identity)}

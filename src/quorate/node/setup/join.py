@@ -60,12 +60,12 @@ def join_cluster(file_paths: FilePaths, options: SetupOptions, enrol: Enrol) -> 
     if token is None or has_errors(problems):
         raise Refused(problems)
     directory = file_paths.state.with_name(file_paths.state.name + ".joining")
-    key = load_or_make_key(directory)
+    key = load_or_create_key(directory)
     request = EnrolmentRequest(
         secret=token.secret.hex(),
         name=options.node_name,
         networks=dict(options.networks),
-        certificate_request=pki.make_request(key, options.node_name).decode(),
+        certificate_request=pki.create_csr(key, options.node_name).decode(),
         version=options.version,
         addresses=options.addresses,
         release=RELEASE,
@@ -118,15 +118,15 @@ def read_token(token_text: str, problems: list[Problem]) -> JoinToken | None:
         return None
 
 
-def load_or_make_key(directory: Path) -> bytes:
+def load_or_create_key(directory: Path) -> bytes:
     """Return the key of an earlier join attempt whose response was lost, or else generate and save a new one."""
     path = directory / key_names.NODE_KEY
     with contextlib.suppress(OSError):
         kept = path.read_bytes()
         with contextlib.suppress(ValueError):
-            pki.make_request(kept, "kept")
+            pki.create_csr(kept, "kept")
             return kept
-    key = pki.make_key()
+    key = pki.generate_key()
     try:
         pki.write_files(directory, {key_names.NODE_KEY: key})
     except OSError as problem:

@@ -25,7 +25,7 @@ from quorate.model.versions import RELEASE
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.release_check import check_etcd
-from quorate.node.setup.join import load_or_make_key, read_token
+from quorate.node.setup.join import load_or_create_key, read_token
 from quorate.node.witness.files import WitnessDirectory, witness_records, witness_root
 from quorate.wire.join_token import JoinToken
 
@@ -57,13 +57,13 @@ def join_as_witness(
     if token is None or problems:
         raise Refused(problems)
     directory = witness_root(file_paths) / f"joining-{hashlib.sha256(token.secret).hexdigest()[:12]}"
-    key = load_or_make_key(directory)
+    key = load_or_create_key(directory)
     request = WitnessRequest(
         secret=token.secret.hex(),
         name=name,
         address=address,
         peer_port=peer_port,
-        certificate_request=pki.make_request(key, name).decode(),
+        certificate_request=pki.create_csr(key, name).decode(),
         release=RELEASE,
         etcd=etcd.version,
         time_s=time.time(),  # noqa: TID251 - certificates depend on this clock

@@ -20,7 +20,7 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.model import keys
 from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.base import LocalValue, encode
-from quorate.model.change_id import RANDOM_BYTES, make_change_id
+from quorate.model.change_id import RANDOM_BYTES, create_change_id
 from quorate.model.problems import Problem
 from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
 from quorate.node.context import NodeContext
@@ -122,7 +122,7 @@ class AlertTask:
         self._next_look_s = now_s + min(took_s / SHARE, QUIET_S)
         wall_s = self._context.wall_time_s()
         found = self._watch.update(
-            self._view, problems, wall_s, lambda: make_change_id(wall_s, self._entropy(RANDOM_BYTES))
+            self._view, problems, wall_s, lambda: create_change_id(wall_s, self._entropy(RANDOM_BYTES))
         )
         for alert in found:
             known = self._view.alerts.get(alert.id)

@@ -69,7 +69,7 @@ class BackupTask:
         status = unrecorded or (previous.record if previous is not None else BackupStatus())
         now_s = self._context.wall_time_s()
         if is_due(known.record, status, now_s):
-            status = await self._make(known.record, status, now_s)
+            status = await self._back_up(known.record, status, now_s)
             self._last = previous, status
         elif unrecorded is None:
             return
@@ -79,7 +79,7 @@ class BackupTask:
         ]
         await self._store.commit(guards, [Put(keys.BACKUP, encode(status))])
 
-    async def _make(self, cluster: ClusterSpec, status: BackupStatus, now_s: float) -> BackupStatus:
+    async def _back_up(self, cluster: ClusterSpec, status: BackupStatus, now_s: float) -> BackupStatus:
         directory = Path(cluster.backup_folder)
         try:
             archive = await self._take()

@@ -10,7 +10,7 @@ import importlib
 from collections.abc import Callable
 from typing import Final
 
-from quorate.control.cluster.certificate import certificate_names, make_record, needs_new_certificate
+from quorate.control.cluster.certificate import certificate_names, certificate_record, needs_new_certificate
 from quorate.core.core_group import cluster_addresses
 from quorate.model import keys
 from quorate.model.base import encode
@@ -59,7 +59,7 @@ class ClusterCertificateTask:
         view, coordinator = self._context.view, self._context.view.authority.coordinator
         is_due = self._context.leads() and needs_new_certificate(view, self._context.wall_time_s())
         if coordinator is not None and is_due:
-            await self._make(coordinator.revision)
+            await self._issue(coordinator.revision)
         known, addresses = view.cluster_certificate, cluster_addresses(view)
         if known is None or not addresses:
             self._use(())
@@ -72,12 +72,12 @@ class ClusterCertificateTask:
             self._used_revision = known.revision
         self._use(addresses)
 
-    async def _make(self, coordinator_revision: int) -> None:
+    async def _issue(self, coordinator_revision: int) -> None:
         """Issue a certificate with a new private key, and write it to the store."""
         view, directory = self._context.view, self._context.file_paths.pki
         signing = await in_thread(importlib.import_module, "quorate.node.keys.certificate_signer")
         certificate, key = await in_thread(signing.sign_for_cluster, directory, certificate_names(view))
-        made = make_record(view, certificate, key, self._secret_keys, SET_BY, from_site=False)
+        made = certificate_record(view, certificate, key, self._secret_keys, SET_BY, from_site=False)
         guards = (
             Unchanged(keys.COORDINATOR, coordinator_revision),
             guard(keys.CLUSTER_CERTIFICATE, view.cluster_certificate),

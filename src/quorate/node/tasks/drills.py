@@ -25,7 +25,7 @@ from quorate.core.drills import (
 from quorate.core.incidents.interruptions import InterruptionRecorder
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.change_id import RANDOM_BYTES, make_change_id
+from quorate.model.change_id import RANDOM_BYTES, create_change_id
 from quorate.model.drills import Drill
 from quorate.model.enrolment import AuditRecord
 from quorate.model.nodes import NodeIntent
@@ -146,7 +146,7 @@ class DrillTask:
         node = scheduled_node(self._view, decision_time_at(self._view, wall_s, {}).hour, wall_s)
         if not node:
             return
-        own = make_change_id(wall_s, os.urandom(RANDOM_BYTES))
+        own = create_change_id(wall_s, os.urandom(RANDOM_BYTES))
         kind = self._view.cluster_spec.drill_kind
         drill = Drill(id=own, kind=kind, node=node, author="schedule", requested_s=wall_s)
         why = await self._violations(drill, wall_s)

@@ -20,7 +20,7 @@ from quorate.core.local_alerts import START_HOLD_S, LocalAlerts, has_coordinator
 from quorate.model import keys
 from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.base import Damaged, decode, encode, replace
-from quorate.model.change_id import RANDOM_BYTES, make_change_id
+from quorate.model.change_id import RANDOM_BYTES, create_change_id
 from quorate.model.problems import Problem, Severity, error
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
@@ -120,7 +120,7 @@ class LocalAlertTask:
             since=format_moment(context.view, wall_s, wall_s - age_s),
             steps=cause.remedy if cause is not None else f"see the cause on {name}: quorate status",
         )
-        made = alert_of(problem, make_change_id(wall_s, self._entropy(RANDOM_BYTES)), wall_s - age_s)
+        made = alert_of(problem, create_change_id(wall_s, self._entropy(RANDOM_BYTES)), wall_s - age_s)
         return replace(made, consequences=tuple(details))
 
     async def _send(self, receiver: AlertReceiver, alert: Alert, phase: Phase) -> None:

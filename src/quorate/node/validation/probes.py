@@ -161,7 +161,7 @@ async def _probe(plan: ProbePlan, receiver: int, network: str, own: str, mtu_of:
 
 
 async def _send_datagrams(
-    own: str, target: tuple[str, int], make: Callable[[int], bytes], mtu: int
+    own: str, target: tuple[str, int], build: Callable[[int], bytes], mtu: int
 ) -> dict[int, float]:
     """Send small and large packets. Return each packet's round-trip time in µs, by packet number."""
     loop = asyncio.get_running_loop()
@@ -186,7 +186,7 @@ async def _send_datagrams(
         receiving = start_task(receive(), "answers to probes")
         large = range(SMALL_PACKETS, SMALL_PACKETS + LARGE_PACKETS)
         for number in (*large, *range(SMALL_PACKETS)):  # so the last small reply is the last of all
-            packet = make(number)
+            packet = build(number)
             sent_s[number] = loop.time()
             with contextlib.suppress(OSError):
                 sock.send(packet.ljust(mtu - _HEADERS_BYTES[sock.family], b"\0") if number in large else packet)

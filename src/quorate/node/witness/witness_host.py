@@ -440,7 +440,7 @@ def fetch_keys(directory: WitnessDirectory, record: WitnessRecord) -> WitnessKey
     The witness host and the nodes authenticate each other by their public keys, not by a CA. So a machine that was off
     when the CA was replaced can still request keys (decision 0151).
     """
-    request = pki.make_request((directory.pki / key_names.NODE_KEY).read_bytes(), record.name).decode()
+    request = pki.create_csr((directory.pki / key_names.NODE_KEY).read_bytes(), record.name).decode()
     body = WitnessKeysRequest(certificate_request=request, key_progress=record.key_progress)
     for node in record.nodes:
         for address in node.addresses.values():

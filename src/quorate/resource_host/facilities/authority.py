@@ -23,7 +23,7 @@ class DerivedCa(Authority):
     def __init__(self, resource_id: str, node: str, read_keys: Callable[[], bytes]) -> None:
         """`read_keys` returns the contents of the heartbeat key file, or raises OSError."""
         self._resource_id, self._node, self._read_keys = resource_id, node, read_keys
-        self._made: dict[str, tuple[bytes, Credentials]] = {}
+        self._cache: dict[str, tuple[bytes, Credentials]] = {}
         """The cached credentials for each common name, with the keys from which they were derived."""
 
     @override
@@ -34,11 +34,11 @@ class DerivedCa(Authority):
             raise NoCredentials(f"the keys of the cluster cannot be read: {problem}") from problem
         if not keys or len(keys) % HEARTBEAT_KEY_BYTES:
             raise NoCredentials("the file with the heartbeat key is damaged")
-        if common_name not in self._made or self._made[common_name][0] != keys:
-            self._made[common_name] = keys, await in_thread(self._make, keys, common_name)
-        return self._made[common_name][1]
+        if common_name not in self._cache or self._cache[common_name][0] != keys:
+            self._cache[common_name] = keys, await in_thread(self._derive_credentials, keys, common_name)
+        return self._cache[common_name][1]
 
-    def _make(self, keys: bytes, common_name: str) -> Credentials:
+    def _derive_credentials(self, keys: bytes, common_name: str) -> Credentials:
         from quorate.adapters import pki  # the import costs 10 MB, and most hosts never need it
 
         # The shared key is the HMAC message here, so no code that uses it as an HMAC key can reveal a result.

@@ -430,7 +430,7 @@ def _open_mount_point(point: str) -> tuple[int, Path, bool]:
 
     Return its descriptor, its resolved path, and whether only root can replace it.
     """
-    with locate_file(point, make_folders=True) as location:
+    with locate_file(point, create_parents=True) as location:
         with contextlib.suppress(FileExistsError):
             os.mkdir(location.name, 0o755, dir_fd=location.directory)
         path, flags = Path(location.path), os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Literal
 
 from quorate.adapters.process.proc import start_time_ticks
-from quorate.files.paths import make_folder, write_file
+from quorate.files.paths import create_directory, write_file
 from quorate.files.start_notes import SUFFIX, mark_path, noted_resources
 from quorate.model.base import Damaged, Value, decode, encode, replace
 from quorate.wire.host_channel import Open
@@ -49,7 +49,7 @@ class StartNotes:
         """Record that this host is starting a resource. Blocks on fsync. Raises OSError."""
         note = StartNote(spec, token, changes_more, self._host, (os.getpid(), start_time_ticks(os.getpid())))
         _write(self._mark(spec.resource_id), note)
-        make_folder(self._directory, 0o700)
+        create_directory(self._directory, 0o700)
         _write(self._directory / f"{spec.resource_id}{SUFFIX}", note, lasting=True)
 
     def update(self, spec: Open, at_once: set[str]) -> None:

@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any, Final, Protocol, TypedDict, Unpack
 
-from quorate.files.paths import make_folder, write_file
+from quorate.files.paths import create_directory, write_file
 from quorate.model.base import Value, decode, encode, replace
 from quorate.model.resources.replication import DETAIL_TEXTS, NO_DETAILS, ReplicaDetails, ReplicaRequest
 from quorate.resource_host.lifecycle.type_calls import TypeCalls
@@ -290,7 +290,7 @@ class HostedReplica:
             await self._remember(complete=True, data=data, adoption=adoption.number, used_generation=used)
 
     def _write(self, remembered: Remembered) -> None:
-        make_folder(self._file.parent)
+        create_directory(self._file.parent)
         directory = os.open(self._file.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
             write_file(directory, self._file.name, encode(remembered))

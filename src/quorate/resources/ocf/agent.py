@@ -410,11 +410,11 @@ def agent_type(type_name: str) -> type[OcfAgent]:
     provider, _, name = type_name.removeprefix(TYPE_PREFIX).partition(":")
     if refusal := agent_refusal(name) or agent_refusal(name, agent_metadata(provider, name).actions):
         raise AgentUnusable(f"the agent {name} {refusal}")
-    return _make_type(provider, name, agent_metadata(provider, name))
+    return _create_type(provider, name, agent_metadata(provider, name))
 
 
 @functools.lru_cache(maxsize=512)
-def _make_type(provider: str, name: str, metadata: AgentMetadata) -> type[OcfAgent]:
+def _create_type(provider: str, name: str, metadata: AgentMetadata) -> type[OcfAgent]:
     manifest = Manifest(
         name=f"{TYPE_PREFIX}{provider}:{name}",
         display_name=f"OCF agent {name}",

@@ -322,11 +322,11 @@ class OcfReplica(OcfAgent, ReplicatedType):
 def replicated_agent_type(type_name: str) -> type[OcfReplica]:
     """Return the resource type for a name such as `ocf-replicated:heartbeat:redis`. Raises AgentUnusable."""
     name = type_name.removeprefix(AGENT_TYPES)
-    return _make_type(name, agent_type(f"ocf:{name}"))
+    return _create_type(name, agent_type(f"ocf:{name}"))
 
 
 @functools.lru_cache(maxsize=512)
-def _make_type(name: str, single: type[OcfAgent]) -> type[OcfReplica]:
+def _create_type(name: str, single: type[OcfAgent]) -> type[OcfReplica]:
     if not {"promote", "demote"} <= single.metadata.actions:
         raise AgentUnusable(
             f"the agent {name} cannot promote a replica; use the type ocf:{name}, which has one instance"

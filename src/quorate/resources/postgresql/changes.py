@@ -145,7 +145,7 @@ class Changes:
             note = replace(note, working=self._working, refused=self._tried, problem=self.problem)
 
         def write() -> None:
-            with locate_file(str(file), make_folders=True) as place:
+            with locate_file(str(file), create_parents=True) as place:
                 write_file(place.directory, place.name, encode(note))
 
         if file is not None and note != self._noted:

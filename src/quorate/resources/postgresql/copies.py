@@ -35,7 +35,7 @@ LONGEST_PAUSE_S: Final = 300.0
 PROGRESS_S: Final = 2.0
 """The polling interval for the progress of a base backup."""
 EMPTY: Final = read_script(__file__, "empty")
-MAKE_TABLESPACES: Final = read_script(__file__, "make-tablespaces")
+CREATE_TABLESPACES: Final = read_script(__file__, "make-tablespaces")
 REMOVE_FILES: Final = read_script(__file__, "remove-files")
 RECOVER: Final = read_script(__file__, "recover", MAIN=MAIN)
 
@@ -84,14 +84,14 @@ class Rebuilder:
         """Return the logical slots of the primary that should survive a failover. Raise QueryFailed."""
         return [name for (name,) in await self._query(primary, FAILOVER_SLOTS, timeout_s=QUERY_TIMEOUT_S)]
 
-    async def make_tablespaces(self, primary: Replica) -> None:
+    async def create_tablespaces(self, primary: Replica) -> None:
         """Create directories for the primary's new tablespaces, or the standby would exit. Raise ResourceFailed."""
         with contextlib.suppress(QueryFailed):
             directories = [
                 directory for (directory,) in await self._query(primary, TABLESPACES, timeout_s=QUERY_TIMEOUT_S)
             ]
             result = await self._server.run(
-                *shell_command(MAKE_TABLESPACES, self._server.settings.data_folder, *directories)
+                *shell_command(CREATE_TABLESPACES, self._server.settings.data_folder, *directories)
             )
             if result.exit_code != 0:
                 user = self._server.settings.user

@@ -191,10 +191,10 @@ class Directories:
         others = await self.replaceable(settings, tablespaces)
 
         def work() -> None:
-            with locate_file(str(_note(settings)), make_folders=True) as location:
+            with locate_file(str(_note(settings)), create_parents=True) as location:
                 write_file(location.directory, location.name, os.fsencode("\0".join((self._id, *others))))
             for directory in filter(None, (settings.data_folder, settings.wal_folder)):
-                _make_folder_of(settings.user, Path(directory), 0o700)
+                _create_user_directory(settings.user, Path(directory), 0o700)
 
         await self._run(work)
         return settings.data_folder, *others
@@ -214,12 +214,12 @@ class Directories:
 
         def work() -> None:
             user = pwd.getpwnam(settings.user)
-            with locate_file(str(self.run / SOCKET_DIRECTORY), make_folders=True) as location:
+            with locate_file(str(self.run / SOCKET_DIRECTORY), create_parents=True) as location:
                 with contextlib.suppress(FileExistsError):
                     os.mkdir(location.name, 0o755, dir_fd=location.directory)
                 os.chown(location.name, user.pw_uid, user.pw_gid, dir_fd=location.directory, follow_symlinks=False)
             with contextlib.suppress(OSError):  # most PostgreSQL packages create it, but not all
-                _make_folder_of(settings.user, Path(USUAL_SOCKETS), 0o755)
+                _create_user_directory(settings.user, Path(USUAL_SOCKETS), 0o755)
             for name, text in files.items():
                 with locate_file(str(self.run / name)) as location:
                     write_file(location.directory, name, text.encode(), lasting=False)  # every start rewrites them
@@ -267,10 +267,10 @@ def _linked_directories(settings: Settings) -> list[str]:
     return [os.path.realpath(link) for link in (data / "pg_wal", *tablespaces) if link.is_symlink()]
 
 
-def _make_folder_of(user_name: str, directory: Path, mode: int) -> None:
+def _create_user_directory(user_name: str, directory: Path, mode: int) -> None:
     if not directory.exists():
         user = pwd.getpwnam(user_name)
-        with locate_file(str(directory), make_folders=True) as location:
+        with locate_file(str(directory), create_parents=True) as location:
             os.mkdir(location.name, mode, dir_fd=location.directory)
             os.chown(location.name, user.pw_uid, user.pw_gid, dir_fd=location.directory, follow_symlinks=False)
             fsync_directory(directory=location.directory)

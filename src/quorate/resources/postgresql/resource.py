@@ -370,7 +370,7 @@ class Postgresql(ReplicatedType):
         if self._stands_by:
             try:
                 if self._followed is not None:
-                    await self._rebuilder.make_tablespaces(self._followed)
+                    await self._rebuilder.create_tablespaces(self._followed)
                 await self.stand_by(self._followed)
             except ResourceProblem as problem:
                 self._start_problem = f"the standby cannot be started again: {problem}"

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from quorate.files import drbd
-from quorate.files.paths import make_folder, write_file
+from quorate.files.paths import create_directory, write_file
 from quorate.model.base import Damaged, Value, decode, encode, replace
 from quorate.model.resources.replicated_disks import device_of
 from quorate.resources.long_steps import wait_with_progress
@@ -127,7 +127,7 @@ class KernelDevice(Device):
     @override
     async def write_note(self, note: Note) -> None:
         def write() -> None:
-            make_folder(self._note.parent)
+            create_directory(self._note.parent)
             directory = os.open(self._note.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
             try:
                 write_file(directory, self._note.name, b"" if isinstance(note, str) else encode(_Noted(note=note)))
@@ -158,7 +158,7 @@ class KernelDevice(Device):
         await self._context.mounts.hold_replicated_disk(settings.minor)
         self._used, name = settings, drbd.resource_name(settings.minor)
         try:
-            self._make_marks()
+            self._create_markers()
             await self._change_metadata("apply-al")  # after a crash, marks the blocks that may differ
             await run(drbd.SETUP, "new-resource", name, "--on-no-data-accessible=suspend-io")
             await run(drbd.SETUP, "new-minor", name, self._minor, "0")
@@ -171,7 +171,7 @@ class KernelDevice(Device):
         warn = partial(self._context.log, level="warning")
         await self._context.mounts.watch_disk(disk, settings.disk_timeout_ms, warn)
 
-    def _make_marks(self) -> None:
+    def _create_markers(self) -> None:
         """Create the marker files, and register the handler with the kernel.
 
         The handler is symlinked, because the kernel accepts only a short path and /run is mounted noexec.

@@ -254,12 +254,12 @@ class FileShare(SandboxedService):
                 "below it"
             )
         state = top / STATE_DIRECTORY / self.context.resource_id
-        with locate_file(str(state / CONFIGURATION), follow=False, make_folders=True) as location:
+        with locate_file(str(state / CONFIGURATION), follow=False, create_parents=True) as location:
             if not location.guarded:
                 raise CannotComeOnlineHere(f"other users can change the files in {top}; run: chmod go-w {top}")
         RUN_DIRECTORY.parent.mkdir(exist_ok=True)
         RUN_DIRECTORY.mkdir(0o700, exist_ok=True)
-        with locate_file(str(self._run_directory / CONFIGURATION), make_folders=True) as location:
+        with locate_file(str(self._run_directory / CONFIGURATION), create_parents=True) as location:
             write_file(location.directory, location.name, self._configuration(str(state)).encode(), lasting=False)
         return str(self._run_directory / CONFIGURATION)
 

@@ -208,7 +208,7 @@ def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: Ssh) -
     from collections import Counter
 
     from quorate.core.validation.proposal import propose
-    from quorate.core.validation.report import make_report
+    from quorate.core.validation.report import build_report
     from quorate.model.problems import Refused, Severity, error
     from quorate.node.setup.create import option_problems
     from quorate.output.validation import problems_of
@@ -218,7 +218,7 @@ def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: Ssh) -
     if problems := problems + option_problems(options, ()):
         raise Refused(problems)
     measured = asyncio.run(measure(hosts, ssh))
-    found = [one for one in problems_of(make_report(measured, "")) if one.code != "validation_machine_is_node"]
+    found = [one for one in problems_of(build_report(measured, "")) if one.code != "validation_machine_is_node"]
     errors = [one for one in found if one.severity is Severity.ERROR]
     if measured.silent or (errors and options.check_addresses):
         raise Refused(errors)

@@ -128,7 +128,7 @@ def up(
     if vm and namespaces:
         say("making the image and booting; this takes about a minute, and some minutes more the first time")
     try:
-        made = Lab.make(
+        made = Lab.create(
             name, nodes, profile, namespaces=namespaces, quorum=quorum or "", systemd=systemd, hardware=hardware
         )
         say(f"{counted(nodes, 'machine')} started; all files of the lab are in {made.directory}")

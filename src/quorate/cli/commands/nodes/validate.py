@@ -94,7 +94,7 @@ def validate(
       quorate validate root@n1 root@n2 root@n3
       quorate validate --join root@n4
     """
-    from quorate.core.validation.report import make_report
+    from quorate.core.validation.report import build_report
     from quorate.model.problems import Refused, error
     from quorate.node.config.paths import FilePaths
     from quorate.node.validation.answering import respond_on_pipes
@@ -120,9 +120,9 @@ def validate(
         cluster, storage = _cluster_to_join(session, storage)
     if wait_for:
         refuse_options("with --wait-for", "this_machine", "endpoint")
-        report = make_report(asyncio.run(_wait_for(wait_for, storage, cluster, reserve=reserve)), now)
+        report = build_report(asyncio.run(_wait_for(wait_for, storage, cluster, reserve=reserve)), now)
     elif hosts or this_machine or not _knows_cluster(session.endpoint):
-        report = make_report(asyncio.run(measure(hosts, Ssh(ssh, sudo), storage, cluster, reserve=reserve)), now)
+        report = build_report(asyncio.run(measure(hosts, Ssh(ssh, sudo), storage, cluster, reserve=reserve)), now)
     else:
         refuse_options("in a running cluster", "storage")
         report = session.fetch(ValidationReport, "validation")
@@ -174,7 +174,7 @@ def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[Runnin
     from quorate.schema.probes import JoiningCheck, JoiningResponse
     from quorate.schema.quorum import QuorumView
     from quorate.schema.validation import ValidationReport
-    from quorate.wire.probe_permit import KEY_BYTES, RANDOM_BYTES, make_permit
+    from quorate.wire.probe_permit import KEY_BYTES, RANDOM_BYTES, create_permit
 
     file_paths = FilePaths.from_environment()
     try:
@@ -188,7 +188,7 @@ def _cluster_to_join(session: Session, storage: tuple[str, ...]) -> tuple[Runnin
     cluster = RunningCluster(
         status=session.fetch(ClusterStatus, "cluster"),
         report=session.fetch(ValidationReport, "validation"),
-        permit=make_permit(os.urandom(RANDOM_BYTES), key).hex(),
+        permit=create_permit(os.urandom(RANDOM_BYTES), key).hex(),
         send=ask,
     )
     quorum = session.fetch(QuorumView, "quorum")
