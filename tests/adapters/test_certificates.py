@@ -21,7 +21,7 @@ def test_public_key_and_expiry_are_those_that_were_signed() -> None:
     request = pki.create_csr(pki.generate_key(), "anna")
     certificate = pki.sign_user(pki.create_ca("authority"), request, "anna", 2_000_000_000)
     read = read_certificate(ssl.PEM_cert_to_DER_cert(certificate.decode()))
-    assert read.key_hash == pki.request_key_hash(request)
+    assert read.key_hash == pki.csr_key_hash(request)
     assert read.period[1] == "2033-05-18T03:33:20Z"
 
 

@@ -10,7 +10,7 @@ from in_memory.data_files import write_data_file
 from servers.etcd_members import EtcdMembers, running_members
 
 from quorate.adapters.etcd.client import EtcdClient
-from quorate.adapters.etcd.data_file import UnreadableData, copy_for_new_cluster, read_applied_entry
+from quorate.adapters.etcd.data_file import UnreadableData, copy_for_new_cluster, read_applied_index
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.base import replace
 from quorate.model.records import Put
@@ -25,7 +25,7 @@ async def test_new_cluster_gives_all_keys_and_revisions_of_the_copy_to_a_further
             before = await EtcdStore(client).read(prefixes=["/q/"])
             await client.defragment(url)  # this writes the data file
             last_entry = (await client.status(url)).raftIndex
-    assert 50 < read_applied_entry(tmp_path / "one") <= last_entry
+    assert 50 < read_applied_index(tmp_path / "one") <= last_entry
     copy_for_new_cluster(tmp_path / "one", tmp_path / "new")
     new = EtcdMembers(tmp_path, ["new"])
     new.settings["new"] = replace(new.settings["new"], snapshot_count=1)
@@ -54,7 +54,7 @@ async def test_new_cluster_gives_all_keys_and_revisions_of_the_copy_to_a_further
 def test_copy_begins_a_new_log_and_the_original_stays(tmp_path: Path) -> None:
     write_data_file(tmp_path / "old", 77)
     copy_for_new_cluster(tmp_path / "old", tmp_path / "new")
-    assert (read_applied_entry(tmp_path / "old"), read_applied_entry(tmp_path / "new")) == (77, 0)
+    assert (read_applied_index(tmp_path / "old"), read_applied_index(tmp_path / "new")) == (77, 0)
 
 
 def test_damage_of_any_byte_raises_no_other_error(tmp_path: Path) -> None:
@@ -65,7 +65,7 @@ def test_damage_of_any_byte_raises_no_other_error(tmp_path: Path) -> None:
             file.seek(0)
             file.write(content[:at] + b"\x02" + content[at + 1 :])
             try:
-                read_applied_entry(tmp_path)
+                read_applied_index(tmp_path)
             except UnreadableData:
                 refused += 1
     assert refused

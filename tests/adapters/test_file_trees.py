@@ -15,7 +15,7 @@ from user_folders import Directories
 
 from quorate.adapters import file_trees
 from quorate.adapters.file_trees import TreeChanging, TreeTooLarge, read_tree, tree_metadata, write_tree
-from quorate.adapters.sealing import derive_key, keyed_digest, seal, unseal
+from quorate.adapters.sealing import decrypt, derive_key, keyed_digest, seal
 from quorate.model.backup.checkpoint import FileEntry, FileTree
 from quorate.model.base import Damaged, replace
 from quorate.ports.secret_keys import CannotOpen
@@ -197,7 +197,7 @@ def test_sealed_data_opens_only_with_its_own_key_and_purpose() -> None:
     key, other = derive_key(b"a" * 32), derive_key(b"b" * 32)
     sealed = seal(key, b"hush", "r/c")
     assert b"hush" not in sealed
-    assert unseal(key, sealed, "r/c") == b"hush"
+    assert decrypt(key, sealed, "r/c") == b"hush"
     assert seal(key, b"hush", "r/c") != sealed
     for bad_key, bad, purpose in (
         (other, sealed, "r/c"),
@@ -206,7 +206,7 @@ def test_sealed_data_opens_only_with_its_own_key_and_purpose() -> None:
         (key, b"", "r/c"),
     ):
         with pytest.raises(CannotOpen):
-            unseal(bad_key, bad, purpose)
+            decrypt(bad_key, bad, purpose)
     assert keyed_digest(key, b"hush") != keyed_digest(other, b"hush")
 
 

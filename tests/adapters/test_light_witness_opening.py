@@ -12,8 +12,8 @@ import pytest
 from quorate.adapters.pki import create_ca
 from quorate.adapters.quorum_storage.light_witnesses import open_light_witness
 from quorate.adapters.quorum_storage.witness_credentials import Credentials, read_credentials
-from quorate.adapters.quorum_storage.witness_objects import Objects
-from quorate.adapters.quorum_storage.witness_share import Share
+from quorate.adapters.quorum_storage.witness_objects import ObjectWitness
+from quorate.adapters.quorum_storage.witness_share import ShareWitness
 from quorate.model.problems import Problem, Refused
 
 BOTH_KINDS = """
@@ -157,11 +157,11 @@ def test_credentials_file_that_is_not_utf_8_is_reported(path: Path) -> None:
 
 def test_light_witness_opens_for_share_s3_and_azure(path: Path, tmp_path: Path) -> None:
     nowhere = tmp_path / "nowhere.toml"
-    assert isinstance(open_light_witness("share", "/mnt", "c-1", credentials=nowhere, timeout_s=1.0), Share)
+    assert isinstance(open_light_witness("share", "/mnt", "c-1", credentials=nowhere, timeout_s=1.0), ShareWitness)
     address = "s3://witnesses?region=eu-central-1"
-    assert isinstance(open_light_witness("s3", address, "c-1", credentials=path, timeout_s=1.0), Objects)
+    assert isinstance(open_light_witness("s3", address, "c-1", credentials=path, timeout_s=1.0), ObjectWitness)
     address = "azure://witnesses?account=contoso"
-    assert isinstance(open_light_witness("azure", address, "c-1", credentials=path, timeout_s=1.0), Objects)
+    assert isinstance(open_light_witness("azure", address, "c-1", credentials=path, timeout_s=1.0), ObjectWitness)
 
 
 def test_errors_of_address_and_credentials_are_reported_together(tmp_path: Path) -> None:

@@ -8,7 +8,7 @@ import pytest
 from servers.etcd_members import running_members
 
 from quorate.adapters.etcd.client import EtcdClient
-from quorate.adapters.etcd.log_end import UnreadableLog, read_log_end
+from quorate.adapters.etcd.log_end import UnreadableWal, read_wal_end
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.quorum.member_log import MemberLog
 from quorate.model.records import Put
@@ -22,12 +22,12 @@ async def test_end_of_the_log_on_disk_is_the_index_that_etcd_reports(tmp_path: P
             for number in range(1100):  # etcd makes a snapshot after a thousand changes
                 await EtcdStore(etcd_client).commit([], [Put("/q/key", str(number).encode())])
             status = await etcd_client.status(url)
-    found = read_log_end(members.settings["one"].data_dir)
+    found = read_wal_end(members.settings["one"].data_dir)
     assert found == MemberLog(f"{status.header.member_id:x}", status.raftIndex)
 
 
 def test_directory_without_a_log_has_no_log_end(tmp_path: Path) -> None:
-    assert read_log_end(tmp_path) is None
+    assert read_wal_end(tmp_path) is None
 
 
 def log_of(directory: Path, content: bytes) -> Path:
@@ -38,7 +38,7 @@ def log_of(directory: Path, content: bytes) -> Path:
 
 
 def test_log_whose_first_record_is_incomplete_has_no_log_end(tmp_path: Path) -> None:
-    assert read_log_end(log_of(tmp_path, b"\x40\0\0\0\0\0\0\0 half a record")) is None
+    assert read_wal_end(log_of(tmp_path, b"\x40\0\0\0\0\0\0\0 half a record")) is None
 
 
 ENDLESS = b"\x08" + b"\xff" * (1 << 20)
@@ -51,5 +51,5 @@ ENDLESS = b"\x08" + b"\xff" * (1 << 20)
     ids=["empty", "odd", "endless"],
 )
 def test_file_that_is_not_an_etcd_log_is_refused(tmp_path: Path, content: bytes) -> None:
-    with pytest.raises(UnreadableLog, match=str(tmp_path)):
-        read_log_end(log_of(tmp_path, content))
+    with pytest.raises(UnreadableWal, match=str(tmp_path)):
+        read_wal_end(log_of(tmp_path, content))

@@ -177,17 +177,17 @@ def test_reinstalled_guard_keeps_its_addresses_and_a_removed_guard_is_reported(
         for address in ("192.0.2.9", "192.0.2.8", "192.0.2.9"):
             guard.protect(address)
         guard.install()
-        assert guard.protected() == ("192.0.2.8", "192.0.2.9")
+        assert guard.list_protected() == ("192.0.2.8", "192.0.2.9")
         guard.unprotect("192.0.2.8")
         guard.unprotect("192.0.2.8")
-        assert guard.protected() == ("192.0.2.9",)
+        assert guard.list_protected() == ("192.0.2.9",)
         listed = subprocess.run(
             ["ip", "netns", "exec", owner.name, "nft", "list", "ruleset"], check=True, capture_output=True, text=True
         ).stdout
         assert listed.count("meta protocol != @lease drop") == 6
         guard.remove()
         guard.remove()
-        for call in (guard.protected, guard.revoke, lambda: guard.renew(10), lambda: guard.protect("192.0.2.9")):
+        for call in (guard.list_protected, guard.revoke, lambda: guard.renew(10), lambda: guard.protect("192.0.2.9")):
             with pytest.raises(GuardMissing):
                 call()
     finally:
@@ -275,7 +275,7 @@ def test_ipv6_address_answers_at_once_and_stops_answering_when_the_lease_expires
     index = next(link.index for link in route.links() if link.name == "link0")
     guard.install()
     guard.protect(ADDRESS_6)
-    assert guard.protected() == (ADDRESS_6,)
+    assert guard.list_protected() == (ADDRESS_6,)
     assert who_has(client, address=ADDRESS_6) is None
     address = InterfaceAddress(index, ADDRESS_6, 64)
     guard.renew(60_000)
@@ -302,7 +302,7 @@ def test_ipv6_address_answers_at_once_and_stops_answering_when_the_lease_expires
         assert route.delete_address(address)
         assert not route.delete_address(address)
         guard.unprotect(ADDRESS_6)
-        assert guard.protected() == ()
+        assert guard.list_protected() == ()
         deadline_s = time.monotonic() + TIMEOUT_S
         while AddressRemoved(index, ADDRESS_6) not in heard and time.monotonic() < deadline_s:
             news.read()

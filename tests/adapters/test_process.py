@@ -17,16 +17,16 @@ from pathlib import Path
 import pytest
 from user_folders import USER, Directories
 
-from quorate.adapters.process.launcher import ContainedProcess, Exit, Launch, Launcher
-from quorate.adapters.process.output import MAX_LINES, PERIOD_S, Output
+from quorate.adapters.process.launcher import ExitStatus, Launcher, LaunchSpec, SandboxedProcess
+from quorate.adapters.process.output import MAX_LINES, PERIOD_S, OutputWriter
 from quorate.adapters.process.sandbox import LaunchFailed
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.lease_page import LeaseWriter
 
 
-def launch(*arguments: str, **rest: object) -> Launch:
+def launch(*arguments: str, **rest: object) -> LaunchSpec:
     given: dict[str, object] = {"working_folder": "/", "environment": {"PATH": os.environ["PATH"]}, **rest}
-    return Launch(arguments=arguments, **given)  # type: ignore[arg-type]
+    return LaunchSpec(arguments=arguments, **given)  # type: ignore[arg-type]
 
 
 async def grant(pid: int, start_time_ticks: int) -> None:
@@ -41,12 +41,12 @@ async def launcher() -> AsyncIterator[Launcher]:
     opened.close()
 
 
-async def finish(process: ContainedProcess) -> Exit:
+async def finish(process: SandboxedProcess) -> ExitStatus:
     async with asyncio.timeout(60):
         return await process.wait()
 
 
-async def finish_log(process: ContainedProcess) -> None:
+async def finish_log(process: SandboxedProcess) -> None:
     """Wait until a program has ended, and until its log file is written. Then the helper for this file ends."""
     await finish(process)
     async with asyncio.timeout(60):
@@ -58,13 +58,13 @@ async def finish_log(process: ContainedProcess) -> None:
 async def test_output_and_exit_code_of_a_program_are_returned(launcher: Launcher) -> None:
     lines: list[str] = []
     process = await launcher.launch(launch("sh", "-c", "echo one; echo two >&2; exit 3"), grant, lines.append)
-    assert await finish(process) == Exit(code=3)
+    assert await finish(process) == ExitStatus(code=3)
     assert lines == ["one", "two"]
 
 
 @pytest.mark.root
 async def test_program_starts_in_a_spare_sandbox_and_an_unused_one_ends() -> None:
-    launcher, registered = Launcher(spare_kept_s=0.5), list[int]()
+    launcher, registered = Launcher(spare_ttl_s=0.5), list[int]()
 
     async def note(pid: int, _: int) -> None:
         registered.append(pid)
@@ -73,12 +73,12 @@ async def test_program_starts_in_a_spare_sandbox_and_an_unused_one_ends() -> Non
         for name in ("one", "one", "two"):
             launcher.prepare(name)
         spares = await asyncio.gather(*launcher._spares.values())
-        assert await finish(await launcher.launch(launch("true"), note)) == Exit(code=0)
+        assert await finish(await launcher.launch(launch("true"), note)) == ExitStatus(code=0)
         assert len(spares) == 2
         assert registered[0] in {spare.pid for spare in spares}
         async with asyncio.timeout(60):
             await asyncio.gather(*(spare.ended for spare in spares))
-        assert await finish(await launcher.launch(launch("true"), note)) == Exit(code=0)
+        assert await finish(await launcher.launch(launch("true"), note)) == ExitStatus(code=0)
     finally:
         launcher.close()
 
@@ -89,7 +89,7 @@ async def test_program_gets_its_limit_of_open_files_and_new_privileges_only_if_a
     words = ("sh", "-c", "ulimit -n; grep NoNewPrivs /proc/self/status")
     for asked, limit, flag in (({"open_files": 77}, "77", "1"), ({"allow_new_privileges": True}, "", "0")):
         lines: list[str] = []
-        assert await finish(await launcher.launch(launch(*words, **asked), grant, lines.append)) == Exit(code=0)
+        assert await finish(await launcher.launch(launch(*words, **asked), grant, lines.append)) == ExitStatus(code=0)
         assert lines[1].split() == ["NoNewPrivs:", flag]
         assert lines[0] == (limit or str(resource.getrlimit(resource.RLIMIT_NOFILE)[0]))
 
@@ -98,7 +98,7 @@ async def test_program_gets_its_limit_of_open_files_and_new_privileges_only_if_a
 async def test_program_without_a_network_has_no_address(launcher: Launcher) -> None:
     for has_network in (True, False):
         program = launch("grep", "-q", "127.0.0.1", "/proc/net/fib_trie", has_network=has_network)
-        assert await finish(await launcher.launch(program, grant, print)) == Exit(code=0 if has_network else 1)
+        assert await finish(await launcher.launch(program, grant, print)) == ExitStatus(code=0 if has_network else 1)
 
 
 @pytest.mark.root
@@ -107,14 +107,14 @@ async def test_program_gets_the_stop_signal_and_is_killed_after_the_grace_period
     gentle_words = launch("sh", "-c", "trap 'exit 7' TERM; echo ready; while :; do sleep 0.05; done")
     gentle = await launcher.launch(gentle_words, grant, lambda _: ready.set())
     await ready.wait()
-    assert await gentle.stop(5) == Exit(code=7)
+    assert await gentle.stop(5) == ExitStatus(code=7)
     hears = asyncio.Event()
     deaf_words = launch("sh", "-c", "trap '' TERM; echo deaf; while :; do sleep 0.05; done")
     deaf = await launcher.launch(deaf_words, grant, lambda _: hears.set())
     await hears.wait()
-    assert await deaf.stop(0.2) == Exit()
+    assert await deaf.stop(0.2) == ExitStatus()
     stopped = await launcher.launch(launch("sleep", "86400"), grant)
-    assert await stopped.stop(5) == Exit(signal_number=signal.SIGTERM)
+    assert await stopped.stop(5) == ExitStatus(signal_number=signal.SIGTERM)
 
 
 @pytest.mark.root
@@ -125,14 +125,14 @@ async def test_programs_can_start_and_end_while_the_host_has_many_open_files() -
     many = [os.open("/dev/null", os.O_RDONLY) for _ in range(1100)]
     other = Launcher()
     try:
-        assert await finish(await other.launch(launch("true"), grant)) == Exit(code=0)
+        assert await finish(await other.launch(launch("true"), grant)) == ExitStatus(code=0)
         left = await other.launch(launch("sleep", "86400"), grant)
     finally:
         other.close()
         for descriptor in many:
             os.close(descriptor)
         resource.setrlimit(resource.RLIMIT_NOFILE, limits)
-    assert await finish(left) == Exit()
+    assert await finish(left) == ExitStatus()
 
 
 @pytest.mark.root
@@ -147,11 +147,11 @@ async def test_programs_can_start_and_end_while_the_host_has_many_open_files() -
     ],
 )
 async def test_failed_start_of_a_program_names_the_step_that_failed(
-    launcher: Launcher, wrong: Launch, named: str
+    launcher: Launcher, wrong: LaunchSpec, named: str
 ) -> None:
     with pytest.raises(LaunchFailed, match=named):
         await launcher.launch(wrong, grant)
-    assert await finish(await launcher.launch(launch("true"), grant)) == Exit(code=0)
+    assert await finish(await launcher.launch(launch("true"), grant)) == ExitStatus(code=0)
 
 
 @pytest.mark.root
@@ -210,7 +210,7 @@ async def test_next_program_starts_normally_after_a_start_was_cancelled(launcher
             await asyncio.sleep(0)
         start.cancel()
         result = (await asyncio.gather(start, return_exceptions=True))[0]
-        if isinstance(result, ContainedProcess):
+        if isinstance(result, SandboxedProcess):
             await result.kill()
         lines: list[str] = []
         await finish(await launcher.launch(launch("echo", str(turns)), grant, lines.append))
@@ -230,7 +230,7 @@ async def test_program_that_runs_in_the_background_can_count_until_its_last_proc
     assert process.running
     await process.kill()
     first = await launcher.launch(launch("sh", "-c", "setsid sleep 86400 & exit 0"), grant)
-    assert await finish(first) == Exit(code=0)
+    assert await finish(first) == ExitStatus(code=0)
 
 
 @pytest.mark.root
@@ -314,7 +314,7 @@ def test_output_above_the_rate_limit_is_dropped_and_counted() -> None:
     reading, writing = os.pipe()
     os.set_blocking(reading, False)
     now = 0.0
-    output = Output("", 0, writing, now=lambda: now)
+    output = OutputWriter("", 0, writing, now=lambda: now)
     for _ in range(20):
         output.write(b"x" * 10_000)
     assert len(os.read(reading, 1 << 20)) < 200_000, "nobody read, and nothing waited"
@@ -341,7 +341,7 @@ async def test_launcher_helper_kills_programs_when_the_lease_expires(tmp_path: P
         await finish(process)
         assert boot_time_s() >= until_s, "not before the lease is over"
         page.write(2, boot_time_s() + 60.0)
-        assert await finish(await launcher.launch(launch("true"), grant)) == Exit(code=0)
+        assert await finish(await launcher.launch(launch("true"), grant)) == ExitStatus(code=0)
     finally:
         launcher.close()
         page.close()
@@ -456,13 +456,13 @@ async def test_programs_and_their_output_survive_the_end_of_the_helper(launcher:
     (helper,) = helpers()
     os.kill(helper, signal.SIGKILL)
     other = await launcher.launch(launch("true"), grant)
-    assert await finish(other) == Exit(code=0)
+    assert await finish(other) == ExitStatus(code=0)
     assert process.running
     while not lines.empty():
         lines.get_nowait()
     async with asyncio.timeout(60):
         assert await lines.get() == "on"
-    assert await process.stop(20) == Exit(code=7)
+    assert await process.stop(20) == ExitStatus(code=7)
 
 
 def helpers() -> list[int]:

@@ -7,11 +7,11 @@ import contextlib
 import pytest
 from user_folders import Directories
 
-from quorate.adapters.profiles import Profile, new_directory, write_files, write_profile
+from quorate.adapters.profiles import ClientContext, new_directory, write_context, write_files
 from quorate.model.problems import Refused
 
 pytestmark = pytest.mark.root
-PROFILE = Profile(cluster="alpha", endpoints=(), certificate="c", key="private", authority="a", servers=())
+PROFILE = ClientContext(cluster="alpha", endpoints=(), certificate="c", key="private", authority="a", servers=())
 
 
 def test_key_is_written_into_the_new_directory_even_if_a_user_replaces_that_directory(directories: Directories) -> None:
@@ -29,7 +29,7 @@ def test_key_is_not_written_into_a_file_that_a_user_has_prepared(directories: Di
     for name in ("client.key", "client.key.new"):
         (directories.users / name).touch()
         directories.give(directories.users / name)
-    write_profile(directories.users, PROFILE)
+    write_context(directories.users, PROFILE)
     written = directories.users / "client.key"
     assert (written.read_text(), written.owner(), written.stat().st_mode & 0o777) == ("private", "root", 0o600)
 

@@ -11,12 +11,12 @@ from pathlib import Path
 import pytest
 
 from quorate.adapters.program_groups import (
+    CgroupV1,
+    CgroupV2,
     LimitCounts,
     Limits,
     LimitsUnavailable,
-    ProgramGroup,
-    Version1,
-    Version2,
+    ProgramCgroup,
     find_controllers,
 )
 
@@ -39,9 +39,9 @@ def resources(tmp_path: Path, controllers: str) -> Path:
     return group
 
 
-def make(tmp_path: Path, text: str, limits: Limits) -> ProgramGroup:
+def make(tmp_path: Path, text: str, limits: Limits) -> ProgramCgroup:
     names = (f"app-{number}" for number in itertools.count(1))
-    return ProgramGroup(find_controllers(tmp_path, own(tmp_path, text)), names, limits)
+    return ProgramCgroup(find_controllers(tmp_path, own(tmp_path, text)), names, limits)
 
 
 def test_cgroup_version_2_limits_processes_and_memory_in_one_group(tmp_path: Path) -> None:
@@ -79,8 +79,8 @@ def test_cgroup_version_1_limits_processes_and_memory_in_one_group_per_tree(tmp_
 
 def test_memory_limit_also_limits_swap_if_the_kernel_counts_swap(tmp_path: Path) -> None:
     for controllers, swap, limit in (
-        (Version2(tmp_path, "/"), "memory.swap.max", "0"),
-        (Version1(tmp_path, {}), "memory.memsw.limit_in_bytes", "4096"),
+        (CgroupV2(tmp_path, "/"), "memory.swap.max", "0"),
+        (CgroupV1(tmp_path, {}), "memory.memsw.limit_in_bytes", "4096"),
     ):
         (tmp_path / swap).write_text("max")
         controllers.limit_memory(tmp_path, 4096)
@@ -105,5 +105,5 @@ def test_limit_is_refused_with_its_cause_if_the_machine_cannot_enforce_it(tmp_pa
     ):
         with pytest.raises(LimitsUnavailable, match=why):
             make(tmp_path, text, limits)
-    assert isinstance(find_controllers(tmp_path, own(tmp_path, V1)), Version1)
-    assert isinstance(find_controllers(tmp_path, own(tmp_path, V2)), Version2)
+    assert isinstance(find_controllers(tmp_path, own(tmp_path, V1)), CgroupV1)
+    assert isinstance(find_controllers(tmp_path, own(tmp_path, V2)), CgroupV2)

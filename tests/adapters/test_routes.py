@@ -68,7 +68,7 @@ def test_other_addresses_of_the_subnet_stay_when_the_first_one_is_deleted(cable:
         first, second = (InterfaceAddress(link, f"198.51.100.{last}", 24) for last in (10, 11))
         sock = RouteSocket()
         try:
-            sock.keep_secondaries(link)
+            sock.promote_secondaries(link)
             sock.add_address(first, 60)
             sock.add_address(second, 60)
             sock.delete_address(first)

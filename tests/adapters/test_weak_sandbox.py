@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from real_nodes.real_processes import has_ended, wait_until
 
-from quorate.adapters.process.launcher import ContainedProcess, Exit, Launch, Launcher
+from quorate.adapters.process.launcher import ExitStatus, Launcher, LaunchSpec, SandboxedProcess
 from quorate.adapters.process.sandbox import LaunchFailed
 from quorate.files.lab_isolation import MARKER, has_weak_isolation
 from quorate.lab.plan import MACHINE_ENVIRONMENT
@@ -38,15 +38,15 @@ async def launcher(node: dict[str, str], monkeypatch: pytest.MonkeyPatch) -> Asy
     opened.close()
 
 
-def shell(script: str, directory: str = "/") -> Launch:
-    return Launch(arguments=("sh", "-c", script), working_directory=directory, environment={"PATH": os.defpath})
+def shell(script: str, directory: str = "/") -> LaunchSpec:
+    return LaunchSpec(arguments=("sh", "-c", script), working_directory=directory, environment={"PATH": os.defpath})
 
 
 async def grant(_pid: int, _ticks: int) -> None:
     pass
 
 
-async def started(launcher: Launcher, script: str) -> tuple[ContainedProcess, list[int]]:
+async def started(launcher: Launcher, script: str) -> tuple[SandboxedProcess, list[int]]:
     """Start a script, and return the pids in its first line."""
     lines = asyncio.Queue[str]()
     process = await launcher.launch(shell(script), grant, lines.put_nowait)
@@ -91,7 +91,7 @@ def test_installed_node_in_a_container_refuses_to_start_programs(node: dict[str,
 
 async def test_weak_sandbox_reports_exit_codes_and_failed_starts(launcher: Launcher) -> None:
     process = await launcher.launch(shell("exit 3"), grant)
-    assert await process.wait() == Exit(code=3)
+    assert await process.wait() == ExitStatus(code=3)
     with pytest.raises(LaunchFailed, match="working directory /missing"):
         await launcher.launch(shell("true", "/missing"), grant)
 
@@ -99,7 +99,7 @@ async def test_weak_sandbox_reports_exit_codes_and_failed_starts(launcher: Launc
 async def test_stop_signal_reaches_a_daemon_in_a_weak_sandbox(launcher: Launcher) -> None:
     process, (daemon,) = await started(launcher, f"{DAEMON}; exec sleep 100")
     async with asyncio.timeout(60):
-        assert await process.stop(100) == Exit(signal_number=signal.SIGTERM)
+        assert await process.stop(100) == ExitStatus(signal_number=signal.SIGTERM)
     assert has_ended(daemon)
 
 
@@ -107,7 +107,7 @@ async def test_daemon_dies_with_the_init_process_of_its_weak_sandbox(launcher: L
     process, (daemon,) = await started(launcher, f"{DAEMON}; exec sleep 100")
     os.kill(process.pid, signal.SIGKILL)
     await asyncio.to_thread(wait_until, lambda: has_ended(daemon))
-    assert await process.wait() == Exit()
+    assert await process.wait() == ExitStatus()
 
 
 async def test_weak_sandbox_ends_only_after_the_daemon_of_a_call(launcher: Launcher) -> None:
@@ -125,5 +125,5 @@ async def test_program_dies_with_its_subreaper(launcher: Launcher) -> None:
     process, (program, subreaper) = await started(launcher, "echo $$ $PPID; exec sleep 100")
     os.kill(subreaper, signal.SIGKILL)
     async with asyncio.timeout(60):
-        assert await process.wait() == Exit()
+        assert await process.wait() == ExitStatus()
     await asyncio.to_thread(wait_until, lambda: has_ended(program))

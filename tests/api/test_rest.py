@@ -14,7 +14,7 @@ from servers.rest_server import ME, SITE, Rest, codes, read_events, rest_server
 from twins.store_memory import Fault
 
 from quorate.adapters.quorum_storage.directory import Directory
-from quorate.adapters.quorum_storage.witness_share import Share
+from quorate.adapters.quorum_storage.witness_share import ShareWitness
 from quorate.api import text_views
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
@@ -204,7 +204,7 @@ async def test_preview_checks_the_path_of_a_share_witness_and_changes_nothing(tm
     revision = rest.world.engine.engine.revision
     async with rest.local() as http:
         for path in (there, missing):
-            rest.world.storage_complaints[str(path)] = await Share(path, "c-1", timeout_s=20.0).check()
+            rest.world.storage_complaints[str(path)] = await ShareWitness(path, "c-1", timeout_s=20.0).check()
             answer = await http.patch("/v1/quorum?preview=true", json={"model": "light_witness", "share": str(path)})
             assert ("witness_share_missing" in answer.text) is (path == missing)
     assert rest.world.engine.engine.revision == revision

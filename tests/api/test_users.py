@@ -22,7 +22,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world, issue_client_cer
 from starlette.routing import Route
 
 from quorate.adapters import pki
-from quorate.adapters.profiles import Profile, load_profiles, write_profile
+from quorate.adapters.profiles import ClientContext, load_contexts, write_context
 from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.listeners.identity import MAX_CONNECTIONS_PER_USER, TlsPaths
@@ -67,8 +67,8 @@ class Network:
         url = f"https://127.0.0.1:{self.port}"
         return httpx2.AsyncClient(verify=context, base_url=url, trust_env=False, timeout=TIMEOUT_S)
 
-    def authority(self, certificate: str, key: str) -> pki.Issued:
-        return pki.Issued((self.pki / certificate).read_bytes(), (self.pki / key).read_bytes())
+    def authority(self, certificate: str, key: str) -> pki.CertificateAndKey:
+        return pki.CertificateAndKey((self.pki / certificate).read_bytes(), (self.pki / key).read_bytes())
 
 
 @pytest.fixture
@@ -230,7 +230,7 @@ async def test_command_over_the_network_renews_a_certificate_that_expires_soon(
     certificate, key, authority = files.values()
     own = network.world.view.nodes[1].record.public_key
     files = {"certificate": certificate, "key": key, "authority": "that from before an eviction"}
-    write_profile(directory, Profile(cluster="a", endpoints=(url,), servers=(own,), **files))
+    write_context(directory, ClientContext(cluster="a", endpoints=(url,), servers=(own,), **files))
     monkeypatch.setenv("QUORATE_ROOT", str(network.root))
 
     def fetch() -> WhoAmI:
@@ -238,7 +238,7 @@ async def test_command_over_the_network_renews_a_certificate_that_expires_soon(
             return cluster.fetch(WhoAmI, "me")
 
     assert (await asyncio.to_thread(fetch)).name == "ann"
-    renewed = load_profiles()["alpha"]
+    renewed = load_contexts()["alpha"]
     before, after = (
         read_certificate(ssl.PEM_cert_to_DER_cert(one)).expires_at for one in (certificate, renewed.certificate)
     )
@@ -246,7 +246,7 @@ async def test_command_over_the_network_renews_a_certificate_that_expires_soon(
     assert renewed.certificate == (directory / "client.pem").read_text()
     assert (renewed.key, renewed.authority) == (key, authority)
     assert renewed.servers == tuple(sorted(known.record.public_key for known in network.world.view.nodes.values()))
-    write_profile(directory, replace(renewed, endpoints=(url,), servers=("0" * 64,)))
+    write_context(directory, replace(renewed, endpoints=(url,), servers=("0" * 64,)))
     with pytest.raises(NoConnection, match="does not know the key"):
         await asyncio.to_thread(fetch)
 
@@ -314,9 +314,9 @@ async def test_witness_host_renews_its_certificate_with_its_registered_key(netwo
         assert (await http.post("/v1/witness-keys", json=body)).status_code == 403, "nobody has joined with this key"
         witness = EnrolledWitness(name="third", address="10.77.9.9", peer_port=7422, keys_number=1)
         spec = QuorumSpec(model="node_and_disk_majority", kind="witness", path=witness.endpoint, votes=1)
-        await world.put((keys.WITNESS + pki.request_key_hash(request.encode()), witness), (keys.SPEC_QUORUM, spec))
+        await world.put((keys.WITNESS + pki.csr_key_hash(request.encode()), witness), (keys.SPEC_QUORUM, spec))
         answer = decode((await http.post("/v1/witness-keys", json=body)).content, WitnessKeys)
-    assert pki.matches(answer.certificate.encode(), own)
+    assert pki.matches_key(answer.certificate.encode(), own)
     assert answer.key_progress == KeyStatus(number=1, step="done")
     assert world.view.key_statuses[QUORUM_VOTER].record == KeyStatus(number=1, step="accept"), (
         "the coordinator waits for it"
@@ -330,7 +330,7 @@ async def test_node_remembers_only_log_positions_that_its_witness_host_reports(n
     certificate, _, _ = network.world.signer.witness_keys(request, "third", "10.77.9.9")
     witness = EnrolledWitness(name="third", address="10.77.9.9", peer_port=7422, keys_number=1)
     spec = QuorumSpec(model="node_and_disk_majority", kind="witness", path=witness.endpoint, votes=1)
-    enrolled = (keys.WITNESS + pki.request_key_hash(request.encode()), witness)
+    enrolled = (keys.WITNESS + pki.csr_key_hash(request.encode()), witness)
 
     async def newest(directory: Path | None, last_entry: int, *, in_use: bool = True) -> int:
         report = {"member": "a1", "last_entry": last_entry, "in_use": in_use}

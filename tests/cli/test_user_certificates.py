@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from in_memory.command_line import CommandLine, command_line
 
-from quorate.adapters.profiles import Profile
+from quorate.adapters.profiles import ClientContext
 from quorate.model.base import decode
 
 
@@ -32,7 +32,7 @@ def test_user_certificate_is_written_to_a_new_directory_listed_and_revoked(line:
     assert re.search("with the role operator until [0-9-]+ [0-9:]+ UTC", made)
     assert not re.search("[0-9]T[0-9]", line.run("user", "list"))
     assert stat.S_IMODE(directory.stat().st_mode) == 0o700
-    profile = decode((directory / "profile.json").read_bytes(), Profile)
+    profile = decode((directory / "profile.json").read_bytes(), ClientContext)
     assert profile.endpoints[:3] == tuple(f"https://127.0.1.{node}:7400" for node in (1, 2, 3))
     assert profile.key == (directory / "client.key").read_text()
     (ann,) = json.loads(line.run("user", "list", "--json"))["users"]

@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 
 from quorate.adapters import pki
-from quorate.adapters.profiles import Profile, contexts_directory, load_profiles, save_profile
+from quorate.adapters.profiles import ClientContext, contexts_directory, load_contexts, save_context
 from quorate.api.stream import format_event
 from quorate.client import NoConnection, OutcomeUnknown, Unavailable, open_cluster
 from quorate.client.endpoints import find_endpoints, no_connection
@@ -38,9 +38,9 @@ def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-def profile(cluster: str, *endpoints: str) -> Profile:
-    made = Profile(cluster=cluster, endpoints=endpoints, certificate="c", key="k", authority="a", servers=())
-    save_profile(made)
+def profile(cluster: str, *endpoints: str) -> ClientContext:
+    made = ClientContext(cluster=cluster, endpoints=endpoints, certificate="c", key="k", authority="a", servers=())
+    save_context(made)
     return made
 
 
@@ -48,7 +48,7 @@ def test_expired_certificate_is_named_as_the_reason_why_no_node_answers() -> Non
     def code(valid_for_s: int) -> str:
         expires_s = int(dt.datetime.now(dt.UTC).timestamp()) + valid_for_s
         signed = pki.sign_user(pki.create_ca("a"), pki.create_csr(pki.generate_key(), "ann"), "ann", expires_s)
-        save_profile(replace(profile("alpha", "https://10.0.0.1:7400"), certificate=signed.decode()))
+        save_context(replace(profile("alpha", "https://10.0.0.1:7400"), certificate=signed.decode()))
         return no_connection("the connection was closed", find_endpoints()).code
 
     assert (code(-60), code(3600)) == ("profile_not_valid_now", "no_connection")
@@ -92,7 +92,7 @@ def test_client_chooses_among_several_profiles_by_name_or_endpoint(monkeypatch: 
 def test_profile_is_readable_only_by_its_owner() -> None:
     made = profile("a/../b", "https://10.0.0.1:7400")
     directory = contexts_directory() / "a_.._b"
-    assert load_profiles() == {"a_.._b": made}
+    assert load_contexts() == {"a_.._b": made}
     assert {path.stat().st_mode & 0o077 for path in directory.iterdir()} == {0}
 
 
@@ -100,7 +100,7 @@ def test_damaged_profile_is_reported_with_its_file_name() -> None:
     profile("alpha", "https://10.0.0.1:7400")
     (contexts_directory() / "alpha/profile.json").write_text("{")
     with pytest.raises(Refused, match=r"profile\.json"):
-        load_profiles()
+        load_contexts()
 
 
 def test_damaged_profile_does_not_stop_commands_that_use_the_local_service(root: Path) -> None:

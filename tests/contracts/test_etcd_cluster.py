@@ -132,11 +132,11 @@ async def test_watch_leaves_a_member_as_soon_as_its_node_is_silent(three: EtcdMe
     urls = three.client_urls("a")
     create = WatchCreate(key=b"/k/", range_end=b"/k0", start_revision=1, progress_notify=True)
     async with asyncio.timeout(RETRY_FOR_S), EtcdClient(urls) as etcd_client:
-        etcd_client.use(urls, doubtful=urls)  # no other member is better
-        async with aclosing(etcd_client.watch(urls[0], create, silence_s=2 * RETRY_FOR_S)) as messages:
+        etcd_client.set_endpoints(urls, suspect=urls)  # no other member is better
+        async with aclosing(etcd_client.watch(urls[0], create, idle_timeout_s=2 * RETRY_FOR_S)) as messages:
             assert (await anext(messages)).created
             three.pause("a")
-            asyncio.get_running_loop().call_soon(etcd_client.use, urls, urls[:1])
+            asyncio.get_running_loop().call_soon(etcd_client.set_endpoints, urls, urls[:1])
             with pytest.raises(NoResponse, match="unreachable"):
                 await anext(messages)
         three.resume("a")
@@ -200,7 +200,7 @@ async def test_full_database_raises_an_alarm_and_accepts_writes_after_a_cleanup(
             await store.commit([], [Delete("/k")])  # deletions still work, too
             await store.compact(position.revision)
             await etcd_client.defragment(url)
-            await etcd_client.withdraw_alarm(alarms[0].memberID, "NOSPACE")
+            await etcd_client.disarm_alarm(alarms[0].memberID, "NOSPACE")
             await store.commit([], [Put("/k", b"again")])
 
 

@@ -37,7 +37,7 @@ from servers.http2_server import (
 )
 
 from quorate.adapters.etcd.client import LONG_PAUSE_S, EtcdClient
-from quorate.adapters.etcd.connections import Connections
+from quorate.adapters.etcd.connections import ConnectionPool
 from quorate.adapters.etcd.errors import EtcdError, NoResponse, NotSent, Refused
 from quorate.adapters.etcd.http2 import Connection
 from quorate.adapters.etcd.messages import (
@@ -165,18 +165,18 @@ async def test_member_that_stops_gets_no_further_request_and_ends_its_watches() 
         for _ in range(2):
             assert (await etcd_client.range(RangeRequest(b"/k"), timeout_s=RETRY_FOR_S)).header.revision == 5
         watching = True
-        async with aclosing(etcd_client.watch(url, WATCH, silence_s=RETRY_FOR_S)) as messages:
+        async with aclosing(etcd_client.watch(url, WATCH, idle_timeout_s=RETRY_FOR_S)) as messages:
             assert (await anext(messages)).events
             with pytest.raises(NoResponse, match="ends"):
                 await anext(messages)
 
 
 async def test_unused_connection_is_closed_if_its_server_has_said_that_it_ends() -> None:
-    with socket.create_server(("127.0.0.1", 0)) as listener, closing(Connections(None)) as connections:
+    with socket.create_server(("127.0.0.1", 0)) as listener, closing(ConnectionPool(None)) as connections:
         url = f"http://127.0.0.1:{listener.getsockname()[1]}"
-        connections.give_back(url, first := await connections.take(url))
+        connections.release(url, first := await connections.acquire(url))
         first.data_received(frame(SETTINGS, 0, 0) + frame(GOAWAY, 0, 0, bytes(8)))
-        assert await connections.take(url) is not first
+        assert await connections.acquire(url) is not first
         with listener.accept()[0] as accepted:
             accepted.settimeout(RETRY_FOR_S)
             while await in_thread(accepted.recv, 1000):
@@ -225,7 +225,7 @@ async def test_failure_or_a_long_pause_closes_the_unused_connections(monkeypatch
             await etcd_client.status(url)
         await etcd_client.status(url)
         assert streams == [1, 1, 3, 1], "each connection numbers its requests with 1, 3, 5 ..."
-        monkeypatch.setattr("quorate.adapters.etcd.connections.KEEP_S", -1.0)
+        monkeypatch.setattr("quorate.adapters.etcd.connections.IDLE_TIMEOUT_S", -1.0)
         await etcd_client.status(url)
         await etcd_client.status(url)
         assert streams[4:] == [3, 1]
@@ -263,9 +263,9 @@ async def test_member_without_a_leader_refuses_watches_on_one_connection(tmp_pat
                 await asyncio.sleep(0.05)
             for _ in range(5):
                 with pytest.raises(Refused):
-                    await anext(etcd_client.watch(url, WATCH, silence_s=RETRY_FOR_S))
+                    await anext(etcd_client.watch(url, WATCH, idle_timeout_s=RETRY_FOR_S))
                 await etcd_client.status(url, timeout_s=RETRY_FOR_S)
-            (*_, connection), *others = etcd_client._connections._unused
+            (*_, connection), *others = etcd_client._connections._idle
             assert (connection._stream > 20, others) == (True, [])
 
 
@@ -304,11 +304,11 @@ async def test_next_caller_continues_the_handshake_of_one_that_gave_up(tmp_path:
     server_tls.load_cert_chain(files.certificate, files.key)
     with (
         socket.create_server(("127.0.0.1", 0)) as listener,
-        closing(Connections(client_context(files), RETRY_FOR_S)) as pool,
+        closing(ConnectionPool(client_context(files), RETRY_FOR_S)) as pool,
     ):
         listener.settimeout(RETRY_FOR_S)
         url = f"https://127.0.0.1:{listener.getsockname()[1]}"
-        impatient = asyncio.create_task(pool.take(url))
+        impatient = asyncio.create_task(pool.acquire(url))
         with (await in_thread(listener.accept))[0] as only:
             only.settimeout(RETRY_FOR_S)
             await in_thread(only.recv, 1, socket.MSG_PEEK)
@@ -316,7 +316,7 @@ async def test_next_caller_continues_the_handshake_of_one_that_gave_up(tmp_path:
             await asyncio.wait([impatient])
 
             taken, served = await asyncio.gather(
-                pool.take(url), in_thread(server_tls.wrap_socket, only, server_side=True)
+                pool.acquire(url), in_thread(server_tls.wrap_socket, only, server_side=True)
             )
 
             with served:
@@ -329,7 +329,7 @@ async def test_node_can_fall_silent_at_the_moment_when_its_watch_runs_out_of_tim
     used = asyncio.Event()
 
     def fall_silent() -> None:
-        etcd_client.use([url, other], doubtful=[url])
+        etcd_client.set_endpoints([url, other], suspect=[url])
         used.set()
 
     def answer(_: int) -> bytes:
@@ -339,7 +339,7 @@ async def test_node_can_fall_silent_at_the_moment_when_its_watch_runs_out_of_tim
 
     async with http2_server(answer) as url, EtcdClient([url, other]) as etcd_client:
         with pytest.raises(NoResponse):
-            await anext(etcd_client.watch(url, WATCH, silence_s=RETRY_FOR_S))
+            await anext(etcd_client.watch(url, WATCH, idle_timeout_s=RETRY_FOR_S))
     assert used.is_set()
 
 
@@ -418,10 +418,10 @@ async def test_member_proves_its_address_and_new_keys_close_old_connections(tmp_
         async with asyncio.timeout(RETRY_FOR_S), EtcdClient([url], tls=client_context(tls)) as etcd_client:
             with pytest.raises(NotSent, match="certificate"):
                 await etcd_client.status(url.replace("127.0.0.1", "localhost"))
-            assert "etcd_server_has_leader 1" in await etcd_client.page(url, "/metrics")
-            async with aclosing(etcd_client.watch(url, WATCH, silence_s=RETRY_FOR_S)) as messages:
+            assert "etcd_server_has_leader 1" in await etcd_client.http_get(url, "/metrics")
+            async with aclosing(etcd_client.watch(url, WATCH, idle_timeout_s=RETRY_FOR_S)) as messages:
                 assert (await anext(messages)).created
-                await etcd_client.use_tls(client_context(tls))
+                await etcd_client.set_tls(client_context(tls))
                 with pytest.raises(NoResponse, match="closed"):
                     await anext(messages)
             assert (await etcd_client.status(url)).leader

@@ -15,7 +15,7 @@ PUT = [Put("/k", b"")]
 
 
 def watch_state(after_revision: int = 10) -> WatchState:
-    return WatchState("/k/", generation=1, after_revision=after_revision, lag_limit_s=2.0)
+    return WatchState("/k/", generation=1, after_revision=after_revision, max_lag_s=2.0)
 
 
 def created(revision: int) -> WatchResponse:
@@ -120,7 +120,7 @@ def test_unsent_request_was_not_executed_but_a_missing_answer_proves_nothing() -
     assert not NoResponse().proves_not_executed
     assert Refused(8, "etcdserver: mvcc: database space exceeded").alarm == "NOSPACE"
     assert Refused(15, "etcdserver: corrupt cluster").alarm == "CORRUPT"
-    assert Refused(3, "etcdserver: request is too large").blames_request
+    assert Refused(3, "etcdserver: request is too large").is_bad_request
 
 
 async def test_database_fake_simulates_the_injected_faults() -> None:

@@ -18,7 +18,7 @@ from twins.quorum_storage_memory import MemoryStorage
 from twins.scsi_memory import MemoryTarget
 
 from quorate.adapters.quorum_storage import claim_block
-from quorate.adapters.quorum_storage.block_device import RENEWALS, STARTS, BlockDevice, ClaimKey
+from quorate.adapters.quorum_storage.block_device import RENEWAL_MODULUS, START_MODULUS, BlockDevice, ClaimKey
 from quorate.adapters.quorum_storage.directory import Directory
 from quorate.adapters.quorum_storage.worker import Worker
 from quorate.files.mounts import Mount, mount_of
@@ -542,7 +542,7 @@ async def test_damaged_record_on_a_quorum_device_is_refused_with_a_remedy(device
 def test_claim_key_can_be_decoded_and_its_counter_restarts_at_zero() -> None:
     """Also for high numbers of nodes: they only rise, because no number is used again."""
     for node in (1, 64, 256, 70_000, (1 << 20) - 1):
-        key = ClaimKey(cluster=0xABCD, node=node, start=STARTS - 1, renewal=RENEWALS - 1)
-        assert ClaimKey.of(key.number) == key
+        key = ClaimKey(cluster=0xABCD, node=node, start=START_MODULUS - 1, renewal=RENEWAL_MODULUS - 1)
+        assert ClaimKey.from_number(key.number) == key
         assert key.number < 1 << 64
-        assert key.renewed() == ClaimKey(0xABCD, node, STARTS - 1, 0)
+        assert key.renewed() == ClaimKey(0xABCD, node, START_MODULUS - 1, 0)

@@ -10,7 +10,7 @@ from servers.iscsi_target import OpenDisk, Target, running_target, write
 from twins.scsi_memory import MemoryTarget
 
 from quorate.adapters.scsi import commands
-from quorate.adapters.scsi.commands import Conflict, Writers
+from quorate.adapters.scsi.commands import Conflict, ReservationType
 from quorate.adapters.scsi.reservations import Reservations
 from quorate.adapters.scsi.shared_disk import SharedDisk
 
@@ -56,7 +56,7 @@ def test_one_path_has_the_reservation_and_no_other_path_can_write(target: Target
     one.reserve(ONE)
     one.reserve(ONE)
     held = two.reservation()
-    assert (held.key, held.type) == (ONE, Writers.HOLDER)
+    assert (held.key, held.type) == (ONE, ReservationType.HOLDER)
     two.register(TWO)
     with pytest.raises(Conflict):
         two.reserve(TWO)
@@ -115,7 +115,7 @@ def test_owner_writes_on_all_its_paths_and_the_previous_owner_on_none(target: Ta
     assert (one.writes(), two.writes(), SharedDisk(one).keep(ONE)) == ({True}, {False}, True)
     SharedDisk(two).take(TWO, ONE)
     assert not SharedDisk(one).keep(ONE)
-    SharedDisk(one).give_up(ONE)
+    SharedDisk(one).release(ONE)
     assert (one.writes(), two.writes()) == ({False}, {True})
     SharedDisk(single).take(THREE, TWO)
     assert (two.writes(), single.writes()) == ({False}, {True})
@@ -152,5 +152,5 @@ def test_disk_is_free_after_a_release_whichever_path_has_failed(target: Target, 
     disk = two_paths(target, "one")
     SharedDisk(disk).take(ONE, 0)
     disk.paths[failed].is_plugged = False
-    SharedDisk(disk).give_up(ONE)
+    SharedDisk(disk).release(ONE)
     assert (SharedDisk(disk).keys(), SharedDisk(disk).reservation().key) == ((), 0)

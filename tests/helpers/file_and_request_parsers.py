@@ -147,7 +147,7 @@ def read_mounts(name: bytes) -> None:
 
 def read_watch(data: bytes) -> None:
     """Read a message of a stream that watches the database."""
-    WatchState("q/", generation=1, after_revision=5, lag_limit_s=1.0).receive(decode_message(data, WatchResponse))
+    WatchState("q/", generation=1, after_revision=5, max_lag_s=1.0).receive(decode_message(data, WatchResponse))
 
 
 class NoTransport(asyncio.Transport):

@@ -18,7 +18,7 @@ from real_nodes.cable import hear_announcements
 from real_nodes.made_labs import seen_from_here, state_directory
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
-from quorate.adapters.etcd.log_end import read_log_end
+from quorate.adapters.etcd.log_end import read_wal_end
 from quorate.adapters.kernel.neighbours import ANNOUNCE_AFTER_S
 from quorate.lab import backends
 from quorate.lab.plan import LabError
@@ -368,7 +368,7 @@ def state(cluster: Cluster, node: str) -> Path:
 
 def until_known_as_older(cluster: Cluster, copy: Path, member: int, *nodes: str) -> None:
     """Wait until these nodes have stored that the member of a node has a longer log than this copy of its data."""
-    copied = read_log_end(copy)
+    copied = read_wal_end(copy)
     assert copied is not None
 
     def knows_more(node: str) -> bool:

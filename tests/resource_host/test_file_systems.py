@@ -19,7 +19,7 @@ from in_soak import variant
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
 
 from quorate.adapters import file_systems
-from quorate.adapters.hidden_holders import suspects
+from quorate.adapters.hidden_holders import list_suspects
 from quorate.files.mounts import mount_of, mounts_of_device
 from quorate.files.unmounting import unmount_all
 from quorate.model.base import replace
@@ -222,7 +222,7 @@ def test_setuid_programs_and_devices_work_only_if_the_options_allow_them(
 def test_process_that_has_the_number_of_a_previous_holder_gets_no_signal(disk: tuple[str, str], tmp_path: Path) -> None:
     mount("--mkdir", disk[0], tmp_path / "data")
     with writer(tmp_path / "data") as program, writer(tmp_path) as other:
-        (holder,) = file_systems.holders(mount_of(tmp_path / "data"))
+        (holder,) = file_systems.find_holders(mount_of(tmp_path / "data"))
         dataclasses.replace(holder, pid=other.pid).send(signal.SIGKILL)
         holder.send(signal.SIGKILL)
         other.terminate()
@@ -457,7 +457,9 @@ def test_sentinel_ends_the_copy_of_a_user_and_only_names_that_of_root(disk: tupl
         os.close(handle)
         assert ending is not None
         assert (ending.si_status, user.wait(10), root.poll()) == (1, -signal.SIGKILL, None)
-        assert f"sh (process {root.pid} of user root) has it in another mount namespace" in suspects(device, number)
+        assert f"sh (process {root.pid} of user root) has it in another mount namespace" in list_suspects(
+            device, number
+        )
 
 
 IN_SOCKET = "ends = socket.socketpair(); socket.send_fds(ends[0], [b'x'], [file])"

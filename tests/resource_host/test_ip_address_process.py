@@ -38,12 +38,12 @@ def test_ipv4_address_comes_online_with_lease_protection_unless_it_is_in_use(
         with HostUnderTest(tmp_path, *arguments, prefix=("ip", "netns", "exec", owner.name)) as host:
             service = host.connect()
             bring_online(service, spec)
-            assert guard.protected() == (ADDRESS,)
+            assert guard.list_protected() == (ADDRESS,)
             assert [type(handle) for handle in sentinel.held] == [AddressHandle]
             assert who_has(client, 10_000) is not None
             service.send(Offline("r", 1))
             service.state(ReportedState.OFFLINE)
-            assert guard.protected() == ()
+            assert guard.list_protected() == ()
             assert sentinel.held == []
             assert who_has(client) is None
             index = next(link.index for link in other.links() if link.name == "link0")
@@ -51,7 +51,7 @@ def test_ipv4_address_comes_online_with_lease_protection_unless_it_is_in_use(
             service.send(Online("r", 2))
             refused = service.state(ReportedState.FAILED)
             assert "in use" in refused.detail
-            assert guard.protected() == ()
+            assert guard.list_protected() == ()
             other.delete_address(InterfaceAddress(index, ADDRESS, 24))
             service.send(Online("r", 3))
             service.state(ReportedState.ONLINE)
@@ -112,7 +112,7 @@ def test_second_resource_with_the_same_address_fails_and_leaves_the_address_to_t
             service.send(Offline("second", 2))
             service.state(ReportedState.OFFLINE, "second")
             assert who_has(client, 10_000) is not None
-            assert guard.protected() == (ADDRESS,)
+            assert guard.list_protected() == (ADDRESS,)
     finally:
         guard.close()
 
@@ -134,12 +134,12 @@ def test_ipv6_address_comes_online_with_lease_protection_unless_it_is_in_use(
         with HostUnderTest(tmp_path, *arguments, prefix=("ip", "netns", "exec", owner.name)) as host:
             service = host.connect()
             bring_online(service, spec)
-            assert guard.protected() == (ADDRESS_6,)
+            assert guard.list_protected() == (ADDRESS_6,)
             assert sentinel.held[0].address == ADDRESS_6  # type: ignore[union-attr]
             assert who_has(client, 10_000, address=ADDRESS_6) is not None
             service.send(Offline("r", 1))
             service.state(ReportedState.OFFLINE)
-            assert guard.protected() == ()
+            assert guard.list_protected() == ()
             assert who_has(client, address=ADDRESS_6) is None
             index = next(link.index for link in other.links() if link.name == "link0")
             other.add_address(InterfaceAddress(index, ADDRESS_6, 64), 60)
@@ -233,7 +233,7 @@ def test_address_waits_for_its_interface_and_returns_after_short_faults_without_
             assert [one.address for one in routes.addresses() if "192." in one.address] == [owner.own, ADDRESS]
             index = next(link.index for link in routes.links() if link.name == "link0")
             assert set(sentinel.held) == {AddressHandle(index, ADDRESS, 24)}
-            assert guard.protected() == (ADDRESS,)
+            assert guard.list_protected() == (ADDRESS,)
         states = [(one.state, one.waits_for_network) for one in service.seen if isinstance(one, State)]
         assert set(states) == {(ReportedState.ONLINE, True), (ReportedState.ONLINE, False)}
         sentinel.grants = False  # as after the sentinel has removed the address itself

@@ -12,7 +12,7 @@ import pytest
 from in_memory.quiet_host import QuietHost
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
 
-from quorate.adapters.process.output import Output
+from quorate.adapters.process.output import OutputWriter
 from quorate.adapters.sealing import new_key, read_keyring_text
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
 from quorate.model.secret import resource_binding
@@ -109,7 +109,7 @@ def test_client_cannot_test_the_beginning_of_the_secret_of_a_resource(host: Host
 def test_pieces_in_which_output_reaches_the_log_do_not_depend_on_a_secret(padding: int) -> None:
     def pieces(secret: str) -> bytes:
         pipe, end = os.pipe()
-        output = Output("", 0, end, secrets=[secret])
+        output = OutputWriter("", 0, end, secrets=[secret])
         for data in (b"." * padding + b"hunt", b"END\n", b"." * padding + b"hunt"):
             output.write(data)
             os.write(end, b"|")

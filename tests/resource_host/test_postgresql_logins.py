@@ -80,7 +80,7 @@ def give(file: Path, content: bytes, user: str = "postgres") -> Path:
     return file
 
 
-def signed(file: Path, authority: pki.Issued, name: str, user: str = "root") -> Path:
+def signed(file: Path, authority: pki.CertificateAndKey, name: str, user: str = "root") -> Path:
     """Write a key, with a certificate for a client or for the server on 127.0.0.1."""
     key = pki.generate_key()
     if name == "server":
@@ -234,7 +234,7 @@ async def test_clients_keep_the_certificates_of_the_administrator_and_replicas_s
     await replicas.start(2)
     assert (await ask(1, CHECK)).startswith("SCRAM-SHA-256$1:"), "a replica logs in several times during a takeover"
 
-    def client(signer: pki.Issued, name: str) -> str:
+    def client(signer: pki.CertificateAndKey, name: str) -> str:
         file = signed(directory / "client", signer, name)
         return f"user={name} sslmode=verify-full sslrootcert={authority} sslcert={file} sslkey={file}"
 

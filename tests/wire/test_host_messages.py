@@ -127,9 +127,9 @@ def test_file_that_is_no_lease_page_is_refused(tmp_path: Path) -> None:
 
 def test_arp_probe_and_announcement_have_the_correct_fields() -> None:
     hardware = bytes.fromhex("020000000007")
-    asked = arp.parse(arp.probe(hardware, "192.0.2.7"))
+    asked = arp.parse(arp.build_probe(hardware, "192.0.2.7"))
     assert asked == arp.ArpPacket(arp.REQUEST, hardware, "0.0.0.0", bytes(6), "192.0.2.7")
-    packet = arp.parse(arp.announcement(hardware, "192.0.2.7"))
+    packet = arp.parse(arp.build_announcement(hardware, "192.0.2.7"))
     assert packet is not None
     assert (packet.sender_address, packet.target_address) == ("192.0.2.7", "192.0.2.7")
     assert arp.parse(b"short") is None
@@ -139,18 +139,18 @@ def test_arp_probe_and_announcement_have_the_correct_fields() -> None:
 def test_probes_and_announcements_name_the_address_and_the_machine_that_claims_it() -> None:
     them = bytes.fromhex("020000000008")
     for wire, address in ((arp, "192.0.2.7"), (ndp, "fd00::7")):
-        for frame in (*wire.announcements(them, address), wire.probe(them, address)):
+        for frame in (*wire.build_announcements(them, address), wire.probe(them, address)):
             assert wire.claimed(frame) == (address, them)
             assert wire.claimed(frame[:-20]) is None or wire is ndp
         for rubbish in (b"", bytes(60), bytes(200)):
             assert wire.claimed(rubbish) is None
-    routed = bytearray(ndp.probe(them, "fd00::7"))
+    routed = bytearray(ndp.build_probe(them, "fd00::7"))
     routed[21] = 254  # hop limit: the packet came through a router
-    assert ndp.claimed(bytes(routed)) is None
+    assert ndp.parse_claim(bytes(routed)) is None
 
 
 def test_lease_renewal_deletes_and_adds_the_element_of_each_family_in_one_batch() -> None:
-    data = rules.batch(rules.renewal("quorate", rules.FAMILIES, 1400), sequence=5)
+    data = rules.build_batch(rules.renew_messages("quorate", rules.FAMILIES, 1400), sequence=5)
     messages = netlink.parse(data)
     assert [message.kind for message in messages] == [0x10, *[0xA0E, 0xA0C] * 3, 0x11]
     assert [message.body[0] for message in messages] == [0, 2, 2, 3, 3, 10, 10, 0]

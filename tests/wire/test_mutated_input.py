@@ -133,7 +133,7 @@ def read_log(data: bytes) -> None:
     with tempfile.TemporaryDirectory() as directory:
         (Path(directory) / "member/wal").mkdir(parents=True)
         (Path(directory) / "member/wal/0.wal").write_bytes(data)
-        log_end.read_log_end(Path(directory))
+        log_end.read_wal_end(Path(directory))
 
 
 def log_record(kind: int, data: bytes) -> bytes:
@@ -224,13 +224,13 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
         lambda data: read_body(data, RestoreRequest), (b'{"archive":"YQ==","force":true}',), (Refused,), 1 << 20
     ),
     "request to join": Parser(lambda data: read_body(data, EnrolmentRequest), (encode(JOINING),), (Refused,), 1 << 20),
-    "certificate request": Parser(pki.request_key_hash, (REQUEST,), (pki.BadRequest,)),
+    "certificate request": Parser(pki.csr_key_hash, (REQUEST,), (pki.InvalidCsr,)),
     "content of a certificate request": Parser(
-        lambda data: pki.request_key_hash(
+        lambda data: pki.csr_key_hash(
             b"-----BEGIN CERTIFICATE REQUEST-----\n%b-----END CERTIFICATE REQUEST-----\n" % base64.encodebytes(data)
         ),
         (base64.b64decode(b"".join(REQUEST.splitlines()[1:-1])),),
-        (pki.BadRequest,),
+        (pki.InvalidCsr,),
     ),
     "backup": Parser(read_backup, (backup_of(b"".join(KEPT)),), (Damaged, Refused), 1 << 20, effort=5),
     "objects of a backup": Parser(
@@ -248,14 +248,14 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
         (ValueError,),
     ),
     "answer of a member to its peers": Parser(
-        lambda data: (peers.parse_peer_response(data), peers.read_members(data, "it")),
+        lambda data: (peers.parse_peer_response(data), peers.parse_members(data, "it")),
         (b'[{"id":7,"name":"a","peerURLs":["https://10.0.0.1:7403"]}]',),
         (peers.PeerUnreachable,),
     ),
     "log of a member": Parser(
         read_log,
         (log_record(1, b"\x08\x07") + log_record(2, b"\x10\x01\x18\x09"),),
-        (log_end.UnreadableLog,),
+        (log_end.UnreadableWal,),
         1 << 20,
         effort=20,
     ),
@@ -273,7 +273,7 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
         (Damaged,),
     ),
     "reservation of a disk": Parser(
-        scsi.decode_reservation, (struct.pack(">IIQ5xB2x", 1, 16, 5, scsi.Writers.HOLDER),), (scsi.ScsiProblem,)
+        scsi.decode_reservation, (struct.pack(">IIQ5xB2x", 1, 16, 5, scsi.ReservationType.HOLDER),), (scsi.ScsiProblem,)
     ),
     "keys of a disk": Parser(scsi.decode_keys, (struct.pack(">II2Q", 1, 16, 5, 6),), (scsi.ScsiProblem,)),
     "packet with a permit": Parser(
@@ -298,8 +298,8 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
         (Damaged,),
     ),
     "address resolution": Parser(
-        lambda data: (arp.parse(data), ndp.claimed(data)),
-        (arp.probe(MAC, "10.0.0.1"), ndp.probe(MAC, "fd00::1")),
+        lambda data: (arp.parse(data), ndp.parse_claim(data)),
+        (arp.build_probe(MAC, "10.0.0.1"), ndp.build_probe(MAC, "fd00::1")),
     ),
     "kernel": Parser(
         lambda data: [netlink.attributes(message.body) for message in netlink.parse(data)],

@@ -57,7 +57,7 @@ class RealAlertSender:
         except TimeoutError:
             return f"no response within {TIMEOUT_S:g} s"
         except Exception as problem:  # noqa: BLE001 - one receiver with a wrong value must not silence the others
-            return _short(f"the settings of {receiver.name} cannot be used: {problem}", secrets)
+            return _sanitize(f"the settings of {receiver.name} cannot be used: {problem}", secrets)
 
 
 def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: AlertMessage) -> str:
@@ -66,7 +66,7 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
     from email.message import EmailMessage
     from email.utils import formatdate
 
-    host, port = _server(receiver.server)
+    host, port = _parse_server(receiver.server)
     mail = EmailMessage()
     state = "" if message.state == "began" else f"{message.state}: "
     mail["Subject"] = f"[{message.cluster}] {state}{message.what}"[:200]
@@ -96,7 +96,7 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
                 server.login(receiver.user, secrets.get("password", ""))
             refused = server.send_message(mail)
     except (OSError, smtplib.SMTPException) as problem:
-        return _short(f"mail server {host}: {problem}", secrets)
+        return _sanitize(f"mail server {host}: {problem}", secrets)
     return f"mail server {host} refuses {', '.join(refused)}" if refused else ""
 
 
@@ -125,7 +125,7 @@ class _LimitedReader(io.RawIOBase):
         raise TimeoutError(f"no complete response within {TIMEOUT_S:g} s")
 
 
-def _server(text: str) -> tuple[str, int]:
+def _parse_server(text: str) -> tuple[str, int]:
     """Return the host and port of a mail server. The default port is 25."""
     parts = urlsplit(f"//{text or 'localhost'}")
     return parts.hostname or "localhost", parts.port or 25
@@ -144,11 +144,11 @@ async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], mes
         async with contextlib.aclosing(HttpClient(tls=True, proxy=Proxy.of_node().url_for(url))) as http:
             response = await http.send(request)
     except NoResponse as problem:
-        return f"no response within {TIMEOUT_S:g} s" if problem.is_late else _short(str(problem), secrets)
+        return f"no response within {TIMEOUT_S:g} s" if problem.is_late else _sanitize(str(problem), secrets)
     if 200 <= response.status < 300:
         return ""
     text = complete_lines(response.content, MAX_BYTES)
-    return _short(_with_detail(f"status {response.status}", text), secrets)
+    return _sanitize(_with_detail(f"status {response.status}", text), secrets)
 
 
 async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
@@ -175,14 +175,14 @@ async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
         return f"{receiver.target} cannot be run: {problem.strerror}"
     if ended.status == 0:
         return ""
-    return _short(_with_detail(f"{receiver.target} {ended.summary}", ended.errors.decode(errors="replace")), {})
+    return _sanitize(_with_detail(f"{receiver.target} {ended.summary}", ended.errors.decode(errors="replace")), {})
 
 
 def _with_detail(what: str, detail: str) -> str:
     return f"{what}: {detail}" if detail.strip() else what
 
 
-def _short(text: str, secrets: Mapping[str, str]) -> str:
+def _sanitize(text: str, secrets: Mapping[str, str]) -> str:
     """Mask the secrets in a text, and truncate it to one short line."""
     text = SecretMask(secret_parts(list(secrets.values()))).hide(text)
     return " ".join(text.split())[:MAX_CHARACTERS]

@@ -50,7 +50,7 @@ class InstalledAgents:
         program = self._directory / agent
         if reason := command_problem((str(program),)):
             return AgentResult(None, f"{program} must not run as root, because {reason}")
-        lines = "".join(f"{name}={_protected(value)}\n" for name, value in inputs.items())
+        lines = "".join(f"{name}={_quote(value)}\n" for name, value in inputs.items())
         try:
             ended = await ChildProgram(
                 (str(program),),
@@ -71,7 +71,7 @@ class InstalledAgents:
         return AgentResult(ended.status, output_tail(ended.output, inputs))
 
 
-def _protected(value: str) -> str:
+def _quote(value: str) -> str:
     """Quote a value that an agent would alter: agents strip trailing blanks and one pair of quotes.
 
     Other values stay unquoted, because agents not written in Python would keep the quotes.

@@ -28,7 +28,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final, NoReturn
 
-from quorate.adapters.hidden_holders import descriptor_infos, processes, signal_namespaces_of_users
+from quorate.adapters.hidden_holders import processes, read_fdinfos, signal_user_namespaces
 from quorate.files.drbd import is_stopped_device
 from quorate.files.mounts import (
     Mount,
@@ -68,14 +68,14 @@ class Holder:
 
     pid: int
     program: str
-    mount_number: int
+    mount_id: int
 
     def send(self, signal_number: int) -> None:
         """Signal the process if it still uses the mount. Safe against PID reuse."""
         with contextlib.suppress(ProcessLookupError):
             handle = os.pidfd_open(self.pid)
             try:
-                if _uses(Path(f"/proc/{self.pid}"), self.mount_number):
+                if _uses(Path(f"/proc/{self.pid}"), self.mount_id):
                     signal.pidfd_send_signal(handle, signal_number)  # noqa: TID251 - it uses the disk
             finally:
                 os.close(handle)
@@ -115,7 +115,7 @@ def is_released(device: str) -> bool:
     return True
 
 
-def mount_without_point(device: str, kind: str) -> int:
+def mount_detached(device: str, kind: str) -> int:
     """Create a detached mount with fsmount(2), and return its file descriptor. Raises OSError."""
 
     def call(*arguments: int | bytes | None) -> int:
@@ -154,10 +154,10 @@ def has_failed(mount: Mount) -> bool:
     return False
 
 
-def shut_down(mount: Mount, *, write_everything: bool = False) -> None:
+def shut_down(mount: Mount, *, flush: bool = False) -> None:
     """Shut down a file system: later accesses fail, and nothing more is written. Raises OSError.
 
-    With `write_everything`, flush dirty data first.
+    With `flush`, flush dirty data first.
     """
     if mount.type not in CAN_BE_SHUT_DOWN:
         raise OSError(errno.ENOTSUP, f"the kernel cannot shut down {mount.type}")
@@ -175,15 +175,15 @@ def shut_down(mount: Mount, *, write_everything: bool = False) -> None:
         # After a concurrent unmount, this directory belongs to another file system, perhaps the root one.
         if os.fstat(directory).st_dev != mount.device:
             raise OSError(errno.ESTALE, f"another file system is mounted on {mount.point} now")
-        shut_down_at(directory, write_everything=write_everything)
+        shut_down_at(directory, flush=flush)
     finally:
         os.close(directory)
     _record(mount)
 
 
-def shut_down_at(directory: int, *, write_everything: bool = False) -> None:
+def shut_down_at(directory: int, *, flush: bool = False) -> None:
     """Like `shut_down`, but for an open directory descriptor. Raises OSError."""
-    fcntl.ioctl(directory, _SHUT_DOWN, struct.pack("I", _WRITE_EVERYTHING if write_everything else _WRITE_NOTHING))
+    fcntl.ioctl(directory, _SHUT_DOWN, struct.pack("I", _WRITE_EVERYTHING if flush else _WRITE_NOTHING))
 
 
 def drop_cache(device: str) -> None:
@@ -230,7 +230,7 @@ def wait_until_idle(device: str, number: int) -> None:
         time.sleep(0.001)
 
 
-def holders(mount: Mount) -> list[Holder]:
+def find_holders(mount: Mount) -> list[Holder]:
     """Return the processes that use exactly this mount."""
     found = (process for process in processes() if _uses(process, mount.number))
     return [Holder(int(process.name), _program(process), mount.number) for process in found]
@@ -243,8 +243,8 @@ def _program(process: Path) -> str:
         return "a process that has exited"
 
 
-def _uses(process: Path, mount_number: int) -> bool:
-    line = f"mnt_id:\t{mount_number}\n"
+def _uses(process: Path, mount_id: int) -> bool:
+    line = f"mnt_id:\t{mount_id}\n"
     with contextlib.suppress(OSError):
         for kind in ("cwd", "root", "exe"):
             opened = os.open(process / kind, os.O_PATH | os.O_CLOEXEC)
@@ -253,7 +253,7 @@ def _uses(process: Path, mount_number: int) -> bool:
                     return True
             finally:
                 os.close(opened)
-        return any(line.encode() in info for info in descriptor_infos(process))
+        return any(line.encode() in info for info in read_fdinfos(process))
     return False
 
 
@@ -316,7 +316,7 @@ def force_release_network(source: str) -> int:
                 os.closerange(0, os.sysconf("SC_OPEN_MAX"))
                 _kill_and_unmount(mounts_of_source(source), force=True)  # the server may be unresponsive
                 if not mounts_of_source(source):
-                    signal_namespaces_of_users(source, 0, signal.SIGKILL)
+                    signal_user_namespaces(source, 0, signal.SIGKILL)
             time.sleep(RETRY_PAUSE_S)
         finally:
             os._exit(1)
@@ -325,7 +325,7 @@ def force_release_network(source: str) -> int:
 
 def _kill_and_unmount(mounts: list[Mount], *, force: bool = False) -> None:
     for mount in with_inner_mounts(mounts):
-        for holder in holders(mount):
+        for holder in find_holders(mount):
             holder.send(signal.SIGKILL)
     unmount_all(mounts, force=force)
 
@@ -367,7 +367,7 @@ def _release_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn
                 _unmount_later(mounts)  # nobody waits for programs that still use a mount
                 os._exit(0)
             if not mounts_of_device(device, number):  # only mounts in other namespaces are left
-                signal_namespaces_of_users(device, number, signal.SIGKILL)
+                signal_user_namespaces(device, number, signal.SIGKILL)
         time.sleep(RETRY_PAUSE_S)
     finally:  # on any error too, or this child would continue as a second sentinel
         os._exit(1)

@@ -215,8 +215,8 @@ def _put(directory: int, name: str, entry: FileEntry, below: dict[str, dict[str,
     if entry.kind != "folder":
         _put_file(directory, name, entry)
         return
-    there = _stat_entry(directory, name)
-    if there is not None and not stat.S_ISDIR(there.st_mode):
+    existing = _stat_entry(directory, name)
+    if existing is not None and not stat.S_ISDIR(existing.st_mode):
         os.unlink(name, dir_fd=directory)
     with contextlib.suppress(FileExistsError):
         os.mkdir(name, 0o700, dir_fd=directory)
@@ -247,10 +247,10 @@ def _remove(directory: int, name: str, depth: int = 0, *, devices: bool = False)
 
     Unless `devices` is True, keep devices, sockets and FIFOs, and the directories that contain them.
     """
-    there = _stat_entry(directory, name)
-    if there is None:
+    existing = _stat_entry(directory, name)
+    if existing is None:
         return
-    if stat.S_ISDIR(there.st_mode):
+    if stat.S_ISDIR(existing.st_mode):
         opened = _open_directory(directory, name, depth)
         try:
             for below in _names(opened):
@@ -259,27 +259,27 @@ def _remove(directory: int, name: str, depth: int = 0, *, devices: bool = False)
             os.close(opened)
         with contextlib.suppress(OSError):  # the directory may still contain a device, socket or FIFO
             os.rmdir(name, dir_fd=directory)
-    elif devices or stat.S_ISREG(there.st_mode) or stat.S_ISLNK(there.st_mode):
+    elif devices or stat.S_ISREG(existing.st_mode) or stat.S_ISLNK(existing.st_mode):
         os.unlink(name, dir_fd=directory)
 
 
 def _put_file(directory: int, name: str, entry: FileEntry) -> None:
-    there = _stat_entry(directory, name)
-    if there is not None and stat.S_ISDIR(there.st_mode):
+    existing = _stat_entry(directory, name)
+    if existing is not None and stat.S_ISDIR(existing.st_mode):
         _remove(directory, name, devices=True)
-    with _private_directory(directory) as closed:
+    with _private_directory(directory) as private:
         if entry.kind == "link":
-            os.symlink(entry.target, _NEW, dir_fd=closed)
+            os.symlink(entry.target, _NEW, dir_fd=private)
             with contextlib.suppress(PermissionError):  # without root all files belong to one user
-                os.chown(_NEW, entry.user, entry.group, dir_fd=closed, follow_symlinks=False)
+                os.chown(_NEW, entry.user, entry.group, dir_fd=private, follow_symlinks=False)
         else:
-            descriptor = os.open(_NEW, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600, dir_fd=closed)
+            descriptor = os.open(_NEW, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW, 0o600, dir_fd=private)
             with os.fdopen(descriptor, "wb") as file:
                 file.write(entry.content)
                 file.flush()
                 os.fsync(descriptor)
                 _set_attributes(descriptor, entry)
-        os.replace(_NEW, name, src_dir_fd=closed, dst_dir_fd=directory)
+        os.replace(_NEW, name, src_dir_fd=private, dst_dir_fd=directory)
 
 
 @contextlib.contextmanager

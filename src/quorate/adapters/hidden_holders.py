@@ -30,7 +30,7 @@ IN_MEMORY: Final = "has one of its files in memory"
 RECEIVE_S: Final = 1.0
 """Seconds within which a normal program receives a file descriptor that was passed to it."""
 SAMPLES: Final = 50
-FIRST_PERSON: Final = 1000
+UID_MIN: Final = 1000
 """The lowest UID of a regular user: the default of UID_MIN in login.defs(5)."""
 _FILES_IN_SOCKET: Final = re.compile(rb"^scm_fds:\s*[1-9]", re.MULTILINE)
 
@@ -40,7 +40,7 @@ def processes() -> Iterator[Path]:
     return (entry for entry in Path("/proc").iterdir() if entry.name.isdigit())
 
 
-def signal_namespaces_of_users(source: str, number: int, signal_number: int) -> list[str]:
+def signal_user_namespaces(source: str, number: int, signal_number: int) -> list[str]:
     """Signal processes in unprivileged mount namespaces that have the file system. Return their names.
 
     Call it only after the unmount, which propagates to all non-private mounts. `number` is the device number, and is
@@ -52,23 +52,23 @@ def signal_namespaces_of_users(source: str, number: int, signal_number: int) -> 
             handle = os.pidfd_open(int(process.name))  # first, to guard against PID reuse
             try:
                 if _namespace_owner(process) not in {0, os.geteuid()} and _has_mount(process, source, number):
-                    named.append(_title(process))
+                    named.append(_describe(process))
                     signal.pidfd_send_signal(handle, signal_number)  # noqa: TID251 - it uses the disk
             finally:
                 os.close(handle)
     return named
 
 
-def suspects(source: str, number: int) -> list[str]:
+def list_suspects(source: str, number: int) -> list[str]:
     """List the processes that may keep the file system busy, with reasons. Certain ones come first."""
     named = []
     for process, reason in sorted(_suspects(source, number).items(), key=lambda found: found[1] == IN_SOCKET):
         with contextlib.suppress(OSError):  # the process has exited
-            named.append(f"{_title(process)} {reason}")
+            named.append(f"{_describe(process)} {reason}")
     return named
 
 
-def kill_suspects_of_users(source: str, number: int) -> list[str]:
+def kill_user_suspects(source: str, number: int) -> list[str]:
     """Kill unprivileged processes that hold a hidden reference to the file system. Return their names.
 
     A descriptor queued in a socket counts only if it stays there, and if no process is known to use the file system.
@@ -78,33 +78,33 @@ def kill_suspects_of_users(source: str, number: int) -> list[str]:
     chosen = IN_SOCKET if set(found.values()) == {IN_SOCKET} else IN_MEMORY
     for _ in range(SAMPLES if chosen == IN_SOCKET else 0):
         time.sleep(RECEIVE_S / SAMPLES)
-        found = {one: chosen for one in found if _is_of_a_person(one) and _suspicion(one, source, number) == chosen}
+        found = {one: chosen for one in found if _is_regular_user(one) and _suspicion(one, source, number) == chosen}
     for process in found:
         with contextlib.suppress(OSError):
             handle = os.pidfd_open(int(process.name))
             try:
                 if process.stat().st_uid not in {0, os.geteuid()} and _suspicion(process, source, number) == chosen:
-                    named.append(f"{_title(process)} {chosen}")
+                    named.append(f"{_describe(process)} {chosen}")
                     signal.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - it uses the disk
             finally:
                 os.close(handle)
     return named
 
 
-def descriptor_infos(process: Path) -> Iterator[bytes]:
+def read_fdinfos(process: Path) -> Iterator[bytes]:
     """Yield the fdinfo of each open file of a process, skipping files that are closed meanwhile."""
     for file in (process / "fdinfo").iterdir():
         with contextlib.suppress(FileNotFoundError):
             yield file.read_bytes()
 
 
-def _is_of_a_person(process: Path) -> bool:
+def _is_regular_user(process: Path) -> bool:
     """Return False for system users, resource sandboxes and root's containers."""
     with contextlib.suppress(OSError):  # the process has exited
         is_contained = (process / "ns/pid").readlink() != Path("/proc/self/ns/pid").readlink()
         if is_contained and _namespace_owner(process) == 0:
             return False
-        return process.stat().st_uid >= FIRST_PERSON
+        return process.stat().st_uid >= UID_MIN
     return False
 
 
@@ -120,7 +120,7 @@ def _suspicion(process: Path, source: str, number: int) -> str:
         mapping = rb"(?m)^\S+ \S+ \S+ %02x:%02x " % (os.major(number), os.minor(number))
         if number and re.search(mapping, (process / "maps").read_bytes()):
             return IN_MEMORY
-        if any(map(_FILES_IN_SOCKET.search, descriptor_infos(process))):
+        if any(map(_FILES_IN_SOCKET.search, read_fdinfos(process))):
             return IN_SOCKET
     return ""
 
@@ -142,7 +142,7 @@ def _namespace_owner(process: Path) -> int:
         os.close(users)
 
 
-def _title(process: Path) -> str:
+def _describe(process: Path) -> str:
     """Format the name, PID and user of a process. The name is user-controlled, so it is sanitized."""
     status = (process / "status").read_bytes().decode("ascii", "replace")
     fields = dict(line.partition(":\t")[::2] for line in status.split("\n"))

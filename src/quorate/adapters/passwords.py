@@ -26,7 +26,7 @@ def hash_password(password: str) -> str:
     return kind.derive_phc_encoded(password.encode())
 
 
-def is_password(password: str, known_hash: str) -> bool:
+def verify_password(password: str, known_hash: str) -> bool:
     """Return True if the password matches the hash."""
     try:
         Argon2id.verify_phc_encoded(password.encode(), known_hash)
@@ -35,7 +35,5 @@ def is_password(password: str, known_hash: str) -> bool:
     return True
 
 
-NOBODYS_HASH: Final = (
-    "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"
-)
+DUMMY_HASH: Final = "$argon2id$v=19$m=19456,t=2,p=1$AAAAAAAAAAAAAAAAAAAAAA$AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"
 """A hash that matches no password. Verifying it for unknown users prevents user enumeration by timing."""

@@ -35,7 +35,10 @@ CLUSTER_DAYS: Final = 800
 """Some browsers accept no server certificate that is valid for more than 825 days."""
 BACKDATED_HOURS: Final = 24
 """Hours by which new certificates are backdated, to allow for clock skew."""
-ALWAYS: Final = (dt.datetime(1970, 1, 1, tzinfo=dt.UTC), dt.datetime(9999, 12, 31, 23, 59, 59, tzinfo=dt.UTC))
+UNLIMITED_VALIDITY: Final = (
+    dt.datetime(1970, 1, 1, tzinfo=dt.UTC),
+    dt.datetime(9999, 12, 31, 23, 59, 59, tzinfo=dt.UTC),
+)
 """Unlimited validity for resource certificates (RFC 5280 §4.1.2.5), so that a wrong clock cannot stop replication."""
 
 NODE_UNIT, WITNESS_UNIT, USER_UNIT, CLUSTER_UNIT = "node", "witness", "user", "cluster"
@@ -44,38 +47,43 @@ NODE_UNIT, WITNESS_UNIT, USER_UNIT, CLUSTER_UNIT = "node", "witness", "user", "c
 _Validity = tuple[dt.datetime, dt.datetime]
 
 
-class BadRequest(ValueError):
+class InvalidCsr(ValueError):
     """Raised if a CSR is malformed, or is not signed with its own key."""
 
 
-class Issued(LocalValue):
+class CertificateAndKey(LocalValue):
     """A certificate with its private key, both as PEM."""
 
     certificate: bytes
     key: bytes
 
 
-def create_ca(common_name: str) -> Issued:
+def create_ca(common_name: str) -> CertificateAndKey:
     """Create a self-signed CA that cannot sign intermediate CAs."""
     return _self_sign(ec.generate_private_key(ec.SECP256R1()), common_name, _for_days(CA_DAYS))
 
 
-def derive_ca(seed: bytes, common_name: str) -> Issued:
+def derive_ca(seed: bytes, common_name: str) -> CertificateAndKey:
     """Derive a resource's CA from a seed. The same 32 random bytes give the same key on every node."""
-    return _self_sign(_derive_key(seed), common_name, ALWAYS)
+    return _self_sign(_derive_key(seed), common_name, UNLIMITED_VALIDITY)
 
 
-def derive_replica(ca: Issued, seed: bytes, common_name: str, node: str) -> Issued:
+def derive_replica_certificate(ca: CertificateAndKey, seed: bytes, common_name: str, node: str) -> CertificateAndKey:
     """Derive the server and client certificate, and the key, of one node's replica."""
     key, usage = _derive_key(seed), [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
     subject = _subject(node, NameOID.COMMON_NAME, common_name)
-    return Issued(_sign_leaf(ca, key.public_key(), subject, ALWAYS, usage, None), _key_pem(key))
+    return CertificateAndKey(_sign_leaf(ca, key.public_key(), subject, UNLIMITED_VALIDITY, usage, None), _key_pem(key))
 
 
-def empty_revocation_list(ca: Issued) -> bytes:
+def empty_revocation_list(ca: CertificateAndKey) -> bytes:
     """Return an empty CRL signed by the CA."""
     issuer = x509.load_pem_x509_certificate(ca.certificate).subject
-    builder = x509.CertificateRevocationListBuilder().issuer_name(issuer).last_update(ALWAYS[0]).next_update(ALWAYS[1])
+    builder = (
+        x509.CertificateRevocationListBuilder()
+        .issuer_name(issuer)
+        .last_update(UNLIMITED_VALIDITY[0])
+        .next_update(UNLIMITED_VALIDITY[1])
+    )
     return builder.sign(_load_key(ca.key), hashes.SHA256()).public_bytes(serialization.Encoding.PEM)
 
 
@@ -84,7 +92,7 @@ def _derive_key(seed: bytes) -> ec.EllipticCurvePrivateKey:
     return ec.derive_private_key((int.from_bytes(seed, "big") >> 1) + 1, ec.SECP256R1())
 
 
-def _self_sign(key: ec.EllipticCurvePrivateKey, common_name: str, valid: _Validity) -> Issued:
+def _self_sign(key: ec.EllipticCurvePrivateKey, common_name: str, valid: _Validity) -> CertificateAndKey:
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, common_name)])
     builder = (
         _builder(name, name, key.public_key(), valid)
@@ -92,23 +100,23 @@ def _self_sign(key: ec.EllipticCurvePrivateKey, common_name: str, valid: _Validi
         .add_extension(_key_usage(signs_certificates=True), critical=True)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
     )
-    return Issued(_pem(builder.sign(key, hashes.SHA256())), _key_pem(key))
+    return CertificateAndKey(_pem(builder.sign(key, hashes.SHA256())), _key_pem(key))
 
 
-def load_ca(directory: Path, certificate: str, key: str) -> Issued:
+def load_ca(directory: Path, certificate: str, key: str) -> CertificateAndKey:
     """Load the signing CA from its certificate and key files. Raises OSError and ValueError."""
     return select_signing_ca((directory / certificate).read_text(), (directory / key).read_bytes())
 
 
-def select_signing_ca(ca_bundle: str, key: bytes) -> Issued:
+def select_signing_ca(ca_bundle: str, key: bytes) -> CertificateAndKey:
     """Return the CA in the bundle `ca_bundle` that matches the key. Raises ValueError if none does.
 
     The others are trusted, but issue no certificates. After an interrupted key rotation, the key of the first
     certificate can be missing.
     """
     for certificate in certificates(ca_bundle):
-        if matches(certificate.encode(), key):
-            return Issued(certificate.encode(), key)
+        if matches_key(certificate.encode(), key):
+            return CertificateAndKey(certificate.encode(), key)
     raise ValueError("no CA has this key")
 
 
@@ -124,15 +132,17 @@ def create_csr(key: bytes, common_name: str) -> bytes:
     return request.public_bytes(serialization.Encoding.PEM)
 
 
-def request_key_hash(request: bytes) -> str:
-    """Return the hex SHA-256 of the public key in a CSR. Raises BadRequest."""
+def csr_key_hash(request: bytes) -> str:
+    """Return the hex SHA-256 of the public key in a CSR. Raises InvalidCsr."""
     digest = hashes.Hash(hashes.SHA256())
     digest.update(_public_bytes(_requested_key(request)))
     return digest.finalize().hex()
 
 
-def sign_node(ca: Issued, request: bytes, common_name: str, host_names: Iterable[str], unit: str = NODE_UNIT) -> bytes:
-    """Issue a node's certificate for `host_names` (IP addresses and DNS names). Raises BadRequest.
+def sign_node(
+    ca: CertificateAndKey, request: bytes, common_name: str, host_names: Iterable[str], unit: str = NODE_UNIT
+) -> bytes:
+    """Issue a node's certificate for `host_names` (IP addresses and DNS names). Raises InvalidCsr.
 
     The node uses it as server, client and etcd peer. Only the public key is taken from the CSR.
     """
@@ -147,7 +157,7 @@ def sign_node(ca: Issued, request: bytes, common_name: str, host_names: Iterable
     return _sign_leaf(ca, public, subject, _for_days(NODE_DAYS), usage, alternatives)
 
 
-def sign_cluster(ca: Issued, key: bytes, host_names: Iterable[str]) -> bytes:
+def sign_cluster(ca: CertificateAndKey, key: bytes, host_names: Iterable[str]) -> bytes:
     """Issue the server certificate for the cluster's own address, valid for `host_names`.
 
     It does not allow client authentication, so etcd does not accept it.
@@ -157,7 +167,7 @@ def sign_cluster(ca: Issued, key: bytes, host_names: Iterable[str]) -> bytes:
     return _sign_leaf(ca, _load_key(key).public_key(), subject, _for_days(CLUSTER_DAYS), usage, alternatives)
 
 
-def belong_together(certificate: bytes, key: bytes) -> bool:
+def is_key_pair(certificate: bytes, key: bytes) -> bool:
     """Return True if both parse and the private key matches the certificate. Accepts any key type."""
     try:
         read = x509.load_pem_x509_certificate(certificate)
@@ -170,14 +180,14 @@ def belong_together(certificate: bytes, key: bytes) -> bool:
     return public.public_bytes(*form) == private.public_key().public_bytes(*form)
 
 
-def sign_user(ca: Issued, request: bytes, common_name: str, expires_s: int) -> bytes:
-    """Issue a user's client certificate for the API. Raises BadRequest."""
+def sign_user(ca: CertificateAndKey, request: bytes, common_name: str, expires_s: int) -> bytes:
+    """Issue a user's client certificate for the API. Raises InvalidCsr."""
     valid, usage = _until(dt.datetime.fromtimestamp(expires_s, dt.UTC)), [ExtendedKeyUsageOID.CLIENT_AUTH]
     subject = _subject(USER_UNIT, NameOID.COMMON_NAME, common_name)
     return _sign_leaf(ca, _requested_key(request), subject, valid, usage, None)
 
 
-def matches(certificate: bytes, key: bytes) -> bool:
+def matches_key(certificate: bytes, key: bytes) -> bool:
     """Return True if the certificate parses and matches the EC private key."""
     try:
         read = x509.load_pem_x509_certificate(certificate)
@@ -228,7 +238,7 @@ def _subject(unit: str, attribute: x509.ObjectIdentifier, name: str) -> x509.Nam
 
 
 def _sign_leaf(
-    ca: Issued,
+    ca: CertificateAndKey,
     public: ec.EllipticCurvePublicKey,
     subject: x509.Name,
     valid: _Validity,
@@ -274,7 +284,7 @@ def _general_name(host_name: str) -> x509.GeneralName:
 def _load_key(key: bytes) -> ec.EllipticCurvePrivateKey:
     loaded = serialization.load_pem_private_key(key, password=None)
     if not isinstance(loaded, ec.EllipticCurvePrivateKey):
-        raise BadRequest("the key is not an elliptic curve key")
+        raise InvalidCsr("the key is not an elliptic curve key")
     return loaded
 
 
@@ -285,15 +295,15 @@ def _requested_key(request: bytes) -> ec.EllipticCurvePublicKey:
         # Check the key type first: verifying an unusual RSA signature costs as much as a hundred requests.
         valid = isinstance(public, ec.EllipticCurvePublicKey) and loaded.is_signature_valid
     except Exception as problem:  # for corrupt input, the library raises its own errors and the backend's
-        raise BadRequest(f"this is not a certificate request: {problem}") from problem
+        raise InvalidCsr(f"this is not a certificate request: {problem}") from problem
     if not valid or not isinstance(public, ec.EllipticCurvePublicKey):
-        raise BadRequest("the request is not signed with its own elliptic curve key")
+        raise InvalidCsr("the request is not signed with its own elliptic curve key")
     return public
 
 
 def _public_bytes(public: object) -> bytes:
     if not isinstance(public, ec.EllipticCurvePublicKey):
-        raise BadRequest("the key is not an elliptic curve key")
+        raise InvalidCsr("the key is not an elliptic curve key")
     return public.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
 
 

@@ -16,11 +16,11 @@ from quorate.files.paths import FileLocation, UnsafePath, locate_file, write_fil
 from quorate.model.base import Damaged, Value, decode, encode
 from quorate.model.problems import Refused, error
 
-PROFILE_ENVIRONMENT: Final = "QUORATE_PROFILE"
+CONTEXT_ENVIRONMENT: Final = "QUORATE_PROFILE"
 FILES: Final = ("client.pem", "client.key", "node-ca.pem", "profile.json")
 
 
-class Profile(Value, frozen=True, kw_only=True):
+class ClientContext(Value, frozen=True, kw_only=True):
     """One user's endpoints and credentials for one cluster. Certificates and keys are PEM."""
 
     cluster: str
@@ -42,22 +42,22 @@ def contexts_directory() -> Path:
     return Path(home) / "quorate/profiles"
 
 
-def save_profile(profile: Profile) -> Path:
+def save_context(context: ClientContext) -> Path:
     """Save a context for this user. Return its directory, which also holds the PEM files."""
-    directory = contexts_directory() / file_name(profile.cluster)
-    write_profile(directory, profile)
+    directory = contexts_directory() / safe_file_name(context.cluster)
+    write_context(directory, context)
     return directory
 
 
-def write_profile(directory: Path, profile: Profile) -> None:
+def write_context(directory: Path, context: ClientContext) -> None:
     """Write or replace the files of a context, readable only by their owner."""
     with _open_directory(directory, new=False) as (_, opened):
-        write_files(opened, profile)
+        write_files(opened, context)
 
 
-def write_files(directory: int, profile: Profile) -> None:
+def write_files(directory: int, context: ClientContext) -> None:
     """Write the files of a context into an open directory."""
-    contents = (profile.certificate.encode(), profile.key.encode(), profile.authority.encode(), encode(profile))
+    contents = (context.certificate.encode(), context.key.encode(), context.authority.encode(), encode(context))
     for name, content in zip(FILES, contents, strict=True):
         write_file(directory, name, content)
 
@@ -107,16 +107,16 @@ def _open_directory(directory: Path, *, new: bool) -> Iterator[tuple[FileLocatio
             os.close(opened)
 
 
-def load_profiles() -> dict[str, Profile]:
+def load_contexts() -> dict[str, ClientContext]:
     """Return all saved contexts by directory name. Raises Refused if one is corrupt."""
-    found: dict[str, Profile] = {}
+    found: dict[str, ClientContext] = {}
     try:
         paths = sorted(contexts_directory().glob("*/profile.json"))
     except OSError:
         return found
     for path in paths:
         try:
-            found[path.parent.name] = decode(path.read_bytes(), Profile, str(path))
+            found[path.parent.name] = decode(path.read_bytes(), ClientContext, str(path))
         except Damaged as problem:
             raise Refused([error("profile_damaged", where=str(path), problem=problem)]) from problem
         except OSError:
@@ -124,6 +124,6 @@ def load_profiles() -> dict[str, Profile]:
     return found
 
 
-def file_name(text: str) -> str:
+def safe_file_name(text: str) -> str:
     """Return a safe directory name, with special characters replaced by `_`."""
     return "".join(character if character.isalnum() or character in "-_." else "_" for character in text)

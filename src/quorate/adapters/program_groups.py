@@ -60,12 +60,12 @@ class Controllers(Protocol):
         """Set a cgroup's memory limit, and disallow swap. Raises OSError."""
         ...
 
-    def killed(self, group: Path) -> int:
+    def oom_kills(self, group: Path) -> int:
         """Return the number of OOM kills in a cgroup. Raises OSError."""
         ...
 
 
-class Version2:
+class CgroupV2:
     """cgroup v2, with one hierarchy for all controllers."""
 
     def __init__(self, root: Path, own: str) -> None:
@@ -86,12 +86,12 @@ class Version2:
             (group / "memory.swap.max").write_text("0")
         (group / "memory.max").write_text(str(max_bytes))
 
-    def killed(self, group: Path) -> int:
+    def oom_kills(self, group: Path) -> int:
         """Return the number of OOM kills, from memory.events."""
         return _count(group / "memory.events", "oom_kill")
 
 
-class Version1:
+class CgroupV1:
     """cgroup v1, with one hierarchy per controller."""
 
     def __init__(self, root: Path, own: Mapping[str, str]) -> None:
@@ -121,12 +121,12 @@ class Version1:
         if (group / "memory.memsw.limit_in_bytes").exists():  # limit of memory and swap together
             (group / "memory.memsw.limit_in_bytes").write_text(str(max_bytes))
 
-    def killed(self, group: Path) -> int:
+    def oom_kills(self, group: Path) -> int:
         """Return the number of OOM kills, from memory.oom_control."""
         return _count(group / "memory.oom_control", "oom_kill")
 
 
-class ProgramGroup:
+class ProgramCgroup:
     """The cgroups that limit one program."""
 
     def __init__(self, controllers: Controllers, names: Iterator[str], limits: Limits) -> None:
@@ -162,7 +162,7 @@ class ProgramGroup:
         with contextlib.suppress(OSError):
             self._last = LimitCounts(
                 _count(pids / "pids.events", "max") if pids is not None else 0,
-                self._controllers.killed(memory) if memory is not None else 0,
+                self._controllers.oom_kills(memory) if memory is not None else 0,
             )
         return self._last
 
@@ -176,7 +176,7 @@ class ProgramGroup:
 
 
 @functools.cache
-def first_controllers() -> Controllers:
+def initial_controllers() -> Controllers:
     """Return the cached result of `find_controllers`, from before this process joined another cgroup."""
     return find_controllers()
 
@@ -188,8 +188,8 @@ def find_controllers(root: Path = ROOT, own: Path = Path("/proc/self/cgroup")) -
         _, names, group = line.split(":", 2)
         groups |= dict.fromkeys(names.split(","), group)
     if "pids" in groups or "memory" in groups:
-        return Version1(root, groups)
-    return Version2(root, groups.get("", "/"))
+        return CgroupV1(root, groups)
+    return CgroupV2(root, groups.get("", "/"))
 
 
 def is_delegated(group: Path) -> bool:

@@ -54,42 +54,42 @@ def take_down(minor: int) -> None:
     name, marks = drbd.resource_name(minor), drbd.marks_of(minor)
     if (status := drbd.read_status(minor)) is None:
         if drbd.STATES.exists():
-            _refusal("down", name)  # waits for an attach that was cancelled midway
+            _drbdsetup("down", name)  # waits for an attach that was cancelled midway
         return
     if status.has_disk:
         (marks / drbd.ENDED).touch()
     if not status.is_silent:
-        refusal = _refusal(*drbd.disconnect_arguments(minor))
+        refusal = _drbdsetup(*drbd.disconnect_arguments(minor))
         if (now := drbd.read_status(minor)) is not None and not now.is_silent:
             raise OSError(errno.EBUSY, f"/dev/drbd{minor} is still connected: {refusal}")
-    if status.is_primary and _refusal("secondary", str(minor)):
-        _refusal("suspend-io", str(minor))  # no write begins after the search for users
+    if status.is_primary and _drbdsetup("secondary", str(minor)):
+        _drbdsetup("suspend-io", str(minor))  # no write begins after the search for users
         _kill_users(os.makedev(drbd.MAJOR, minor))
         _wait_until_idle(minor)
-        _refusal("detach", str(minor), "--force")
+        _drbdsetup("detach", str(minor), "--force")
         # With a disk that is still there, the waiting writes would succeed.
         if (left := drbd.read_status(minor)) is None or not left.has_disk:
-            _refusal("resume-io", str(minor))
+            _drbdsetup("resume-io", str(minor))
             _wait_until_idle(minor)
         problem = "it still has its disk"
     else:
-        problem = "its disk hangs" if drbd.is_given_up(minor, status) else _refusal("down", name)  # that would wait
+        problem = "its disk hangs" if drbd.is_given_up(minor, status) else _drbdsetup("down", name)  # that would wait
     if not drbd.is_stopped(minor):
         raise OSError(errno.EBUSY, f"/dev/drbd{minor} cannot be stopped: {problem}")
 
 
-def _refusal(*arguments: str) -> str:
+def _drbdsetup(*arguments: str) -> str:
     """Run drbdsetup. Return its error message, or "" on success."""
-    with os.fdopen(os.memfd_create("drbdsetup"), "w+b") as said:
-        outputs = [(os.POSIX_SPAWN_DUP2, said.fileno(), number) for number in (1, 2)]
+    with os.fdopen(os.memfd_create("drbdsetup"), "w+b") as output:
+        outputs = [(os.POSIX_SPAWN_DUP2, output.fileno(), number) for number in (1, 2)]
         pid = os.posix_spawn(drbd.SETUP, (drbd.SETUP, *arguments), {}, file_actions=outputs, setsigmask=())  # noqa: TID251 - sentinel
         with os.fdopen(os.pidfd_open(pid), "rb") as handle, selectors.DefaultSelector() as end:
             end.register(handle, selectors.EVENT_READ)
             if not end.select(PROGRAM_TIMEOUT_S):
                 signal.pidfd_send_signal(handle.fileno(), signal.SIGKILL)  # noqa: TID251 - an own child
         status = os.waitpid(pid, 0)[1]  # no timeout: a late command could take down the next device
-        said.seek(0)
-        return (" ".join(said.read().decode(errors="replace").split()) or "drbdsetup has failed") if status else ""
+        output.seek(0)
+        return (" ".join(output.read().decode(errors="replace").split()) or "drbdsetup has failed") if status else ""
 
 
 def _wait_until_idle(minor: int) -> None:

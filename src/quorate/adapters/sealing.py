@@ -47,7 +47,7 @@ class Keyring:
         key = dict(self._keys()).get(secret.key)
         if key is None:
             raise CannotOpen(f"it was encrypted with key {secret.key}, which this node does not have")
-        data = unseal(key, secret.sealed, location)
+        data = decrypt(key, secret.sealed, location)
         try:
             return decode(data, PropertyValue, location)  # type: ignore[arg-type]
         except Damaged as problem:
@@ -125,7 +125,7 @@ def seal(key: bytes, data: bytes, purpose: str) -> bytes:
     return nonce + AESGCM(key).encrypt(nonce, data, purpose.encode())
 
 
-def unseal(key: bytes, sealed: bytes, purpose: str) -> bytes:
+def decrypt(key: bytes, sealed: bytes, purpose: str) -> bytes:
     """Decrypt the output of `seal`. Raises CannotOpen."""
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM

@@ -60,7 +60,7 @@ class UnitStatus(LocalValue):
 
     load: str
     active: str
-    detail: str
+    sub_state: str
     result: str
     main_pid: int
     cgroup: str
@@ -108,7 +108,7 @@ async def unit_status(unit: str) -> UnitStatus:
     return _status(unit, await show(unit, *_STATE, *_STOP_COMMANDS))
 
 
-async def examine(unit: str) -> tuple[UnitStatus, UnitForm]:
+async def inspect_unit(unit: str) -> tuple[UnitStatus, UnitForm]:
     """Return a unit's state and its configuration, including related units. Raises SystemdFailed."""
     known = {unit: await show(unit, *_STATE, *unit_forms.PROPERTIES)}
     while missing := set().union(*map(unit_forms.related_units, known.values())) - known.keys():
@@ -122,7 +122,7 @@ def _status(unit: str, found: dict[str, str]) -> UnitStatus:
     return UnitStatus(
         load=found["LoadState"],
         active=found["ActiveState"],
-        detail=found["SubState"],
+        sub_state=found["SubState"],
         result=found["Result"],
         main_pid=int(found["MainPID"] or 0),
         cgroup=f"{_slice_group(found['Slice'] or 'system.slice')}/{name}",
@@ -156,7 +156,7 @@ async def stop_units(*units: str, timeout_s: float = JOB_TIMEOUT_S) -> None:
         await _systemctl("stop", "--job-mode=ignore-dependencies", "--", unit, timeout_s=timeout_s)
 
 
-async def forget_failures(*units: str) -> None:
+async def reset_failed(*units: str) -> None:
     """Reset the units' failed state, so that the start rate limit does not delay the next start."""
     with contextlib.suppress(SystemdFailed):  # systemd has already unloaded a unit
         await _systemctl("reset-failed", "--", *units)

@@ -16,7 +16,7 @@ from typing import Final, Literal
 
 from starlette.requests import Request
 
-from quorate.adapters.passwords import NOBODYS_HASH, hash_password, is_password
+from quorate.adapters.passwords import DUMMY_HASH, hash_password, verify_password
 from quorate.control.cluster import sessions
 from quorate.control.execution.access import Caller
 from quorate.control.execution.context import Context
@@ -149,8 +149,8 @@ class SignIns:
             async with self._checks:
                 self._demand_patience(request.source)  # other attempts from this address may have failed
                 known = self._context.view.passwords.get(request.name.casefold())
-                expected = known.record.hash if known is not None else NOBODYS_HASH
-                is_right = await in_thread(is_password, request.password, expected)
+                expected = known.record.hash if known is not None else DUMMY_HASH
+                is_right = await in_thread(verify_password, request.password, expected)
         finally:
             self._waiting -= 1
         # Do not log an unknown name: it is often a password typed into the wrong field.

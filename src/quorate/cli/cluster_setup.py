@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
-from quorate.adapters.profiles import PROFILE_ENVIRONMENT
+from quorate.adapters.profiles import CONTEXT_ENVIRONMENT
 from quorate.core.validation.proposal import Proposal
 from quorate.model.base import Damaged, LocalValue, decode
 from quorate.model.problems import Problem, error
@@ -72,7 +72,7 @@ class ClusterSetup(LocalValue):
             ),
         )
         # The saved profile knows only the first node, until it is used. Afterwards, it works while that node is down.
-        self.run(first.machine, ("env", f"{PROFILE_ENVIRONMENT}={self.name}", "quorate", "status"), b"")
+        self.run(first.machine, ("env", f"{CONTEXT_ENVIRONMENT}={self.name}", "quorate", "status"), b"")
         return status
 
     def _step(self, machine: str, words: Sequence[str], given: bytes = b"") -> bytes:

@@ -72,7 +72,7 @@ def _serve_request(request: Request, link: int, output: int, errors: int) -> NoR
     _enter(request.execution_target)
     command = os.fork()
     if command == 0:
-        kernel.die_with_parent(signal.SIGKILL)
+        kernel.set_parent_death_signal(signal.SIGKILL)
         os.close(link)
         _command(request)
     ended = os.pidfd_open(command)

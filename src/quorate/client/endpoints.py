@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote, urlsplit
 
-from quorate.adapters.profiles import PROFILE_ENVIRONMENT, Profile, contexts_directory, load_profiles
+from quorate.adapters.profiles import CONTEXT_ENVIRONMENT, ClientContext, contexts_directory, load_contexts
 from quorate.certificates import TIME_FORMAT, read_certificate
 from quorate.client.errors import NoConnection
 from quorate.model.base import LocalValue
@@ -31,7 +31,7 @@ class Endpoint(LocalValue):
 
     url: str
     socket: Path | None = None
-    profile: Profile | None = None
+    profile: ClientContext | None = None
     context_directory: Path | None = None
 
     @property
@@ -42,7 +42,7 @@ class Endpoint(LocalValue):
 
 def local_socket(given: str = "") -> Path | None:
     """Return the socket of the local daemon, or None if the user chose another endpoint or a context."""
-    if given or os.environ.get(ENDPOINT_ENVIRONMENT) or os.environ.get(PROFILE_ENVIRONMENT):
+    if given or os.environ.get(ENDPOINT_ENVIRONMENT) or os.environ.get(CONTEXT_ENVIRONMENT):
         return None
     return _root() / "run/quorate/service.sock"
 
@@ -59,8 +59,8 @@ def find_endpoints(given: str = "") -> list[Endpoint]:
     local = local_socket(given)
     if local is not None and local.exists():
         return [Endpoint("http://local", socket=local)]
-    profiles = load_profiles()
-    chosen = os.environ.get(PROFILE_ENVIRONMENT, "")
+    profiles = load_contexts()
+    chosen = os.environ.get(CONTEXT_ENVIRONMENT, "")
     names = [chosen] if chosen else list(profiles)
     if len(names) == 1 and names[0] in profiles:
         return endpoints_of(profiles[names[0]], contexts_directory() / names[0])
@@ -80,9 +80,9 @@ def find_cluster(given: str = "") -> list[Endpoint]:
     `given` is the name of the cluster or of a saved context, or an endpoint. Without `given`, `find_endpoints` chooses
     the cluster. Raise NoConnection if no endpoint is known.
     """
-    profiles = load_profiles() if given and not _is_socket(given) else {}
+    profiles = load_contexts() if given and not _is_socket(given) else {}
     names = [given] if given in profiles else [name for name, profile in profiles.items() if profile.cluster == given]
-    if len(names) > 1 and (chosen := os.environ.get(PROFILE_ENVIRONMENT)) in names:
+    if len(names) > 1 and (chosen := os.environ.get(CONTEXT_ENVIRONMENT)) in names:
         names = [chosen]
     if len(names) > 1:
         raise NoConnection([error("several_profiles", known=", ".join(names))])
@@ -97,12 +97,12 @@ def find_cluster(given: str = "") -> list[Endpoint]:
     return list(dict.fromkeys([*found, *others]))
 
 
-def endpoints_of(profile: Profile, directory: Path) -> list[Endpoint]:
+def endpoints_of(profile: ClientContext, directory: Path) -> list[Endpoint]:
     """Return the endpoints of a context that is saved in this directory."""
     return [Endpoint(url, profile=profile, context_directory=directory) for url in profile.endpoints]
 
 
-def _is_address(text: str, profiles: Mapping[str, Profile]) -> bool:
+def _is_address(text: str, profiles: Mapping[str, ClientContext]) -> bool:
     """Return True if the text is an endpoint. A bare host name is one only if a saved context knows it.
 
     Otherwise a mistyped cluster name could lead to another cluster.
@@ -123,9 +123,9 @@ def _parse_endpoint(text: str) -> Endpoint:
         raise Refused([error("endpoint_form", where="endpoint", endpoint=quoted(text))])
     host = f"[{parts.hostname}]" if ":" in parts.hostname else parts.hostname
     url = f"https://{host}:{parts.port or DEFAULT_PORT}"
-    profiles = load_profiles()
+    profiles = load_contexts()
     fitting = [name for name, profile in profiles.items() if url in profile.endpoints] or list(profiles)
-    chosen = os.environ.get(PROFILE_ENVIRONMENT) or (fitting[0] if fitting else "")
+    chosen = os.environ.get(CONTEXT_ENVIRONMENT) or (fitting[0] if fitting else "")
     if chosen not in profiles:
         raise NoConnection([error("no_credentials", where="endpoint", endpoint=url, folder=contexts_directory())])
     return Endpoint(url, profile=profiles[chosen], context_directory=contexts_directory() / chosen)

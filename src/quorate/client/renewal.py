@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
 from typing import Final
 
-from quorate.adapters.profiles import Profile, write_profile
+from quorate.adapters.profiles import ClientContext, write_context
 from quorate.client.endpoints import Endpoint
 from quorate.model.base import Damaged, Value, decode, replace
 from quorate.schema.objects import WhoAmI
@@ -22,7 +22,7 @@ RENEW_DAYS: Final = 60
 
 async def renew_profile(
     endpoint: Endpoint, me: WhoAmI, post: Callable[[str, Value], Awaitable[bytes]]
-) -> Profile | None:
+) -> ClientContext | None:
     """Save the new addresses, public keys and certificate in the user's context, if they have changed.
 
     Return the context, or None if there is none. `me` is the node's response to `GET /v1/me`. `post` sends a request to
@@ -39,13 +39,15 @@ async def renew_profile(
         if me.certificate_renews and me.certificate_expires_s - datetime.now(UTC).timestamp() < RENEW_DAYS * 86_400:
             current = await _with_new_certificate(current, post)
         if current != profile:
-            write_profile(directory, current)
+            write_context(directory, current)
     except (Damaged, OSError):
         return profile
     return current
 
 
-async def _with_new_certificate(profile: Profile, post: Callable[[str, Value], Awaitable[bytes]]) -> Profile:
+async def _with_new_certificate(
+    profile: ClientContext, post: Callable[[str, Value], Awaitable[bytes]]
+) -> ClientContext:
     """Return the context with a new certificate for the user's key. Raise Damaged or OSError."""
     from quorate.adapters import pki
 
@@ -55,6 +57,6 @@ async def _with_new_certificate(profile: Profile, post: Callable[[str, Value], A
         IssuedCertificate,
         "answer",
     )
-    if not pki.matches(issued.certificate.encode(), profile.key.encode()):
+    if not pki.matches_key(issued.certificate.encode(), profile.key.encode()):
         return profile  # a certificate for another key would lock the user out
     return replace(profile, certificate=issued.certificate, authority=issued.authority)

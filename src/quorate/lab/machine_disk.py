@@ -78,7 +78,7 @@ def losing_power(directory: Path, init_process: int) -> Iterator[None]:
 def opened(device: str) -> Iterator[int]:
     """Open the root directory of the ext4 on a device, wherever a machine has mounted it. Raises OSError."""
     with contextlib.ExitStack() as held:
-        held.callback(os.close, mounted := file_systems.mount_without_point(device, "ext4"))
+        held.callback(os.close, mounted := file_systems.mount_detached(device, "ext4"))
         held.callback(os.close, top := os.open(".", os.O_RDONLY | os.O_CLOEXEC, dir_fd=mounted))
         yield top
 

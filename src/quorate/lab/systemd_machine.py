@@ -68,7 +68,7 @@ def start(root: Path, arguments: tuple[str, ...] = ()) -> NoReturn:
 
     `arguments` are kernel command line options that systemd reads.
     """
-    kernel.change_root(str(root))
+    kernel.pivot_root(str(root))
     _mount("--make-rshared", "/")
     environment = {"container": "lxc", "PATH": PATH}
     os.execve(SYSTEMD, (SYSTEMD, "--system", "--log-target=journal", *arguments), environment)

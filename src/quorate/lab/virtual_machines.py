@@ -17,7 +17,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.profiles import Profile, file_name, write_profile
+from quorate.adapters.profiles import ClientContext, safe_file_name, write_context
 from quorate.client.endpoints import DEFAULT_PORT
 from quorate.lab import backends, qemu, systemd_machine
 from quorate.lab.backends import error_text, role_of
@@ -184,14 +184,14 @@ class VirtualMachines(Namespaces):
 
     def share_profile(self, machine: Machine) -> None:
         """Copy root's client context from a node to the client, where commands are fast because not emulated."""
-        place = f"quorate/profiles/{file_name(self._plan.name)}"
+        place = f"quorate/profiles/{safe_file_name(self._plan.name)}"
         text = "".join(self._on_machine(machine, "cat", f"/root/.config/{place}/profile.json"))
         # The client is not on the cluster's networks.
         endpoints = tuple(
             f"https://{CLIENT_NETWORK.address(one.host)}:{DEFAULT_PORT}" for one in self._plan.node_machines
         )
         home = Path(self.environment(self._client)["XDG_CONFIG_HOME"])
-        write_profile(home / place, replace(decode(text.encode(), Profile, place), endpoints=endpoints))
+        write_context(home / place, replace(decode(text.encode(), ClientContext, place), endpoints=endpoints))
 
     def _require_node(self, machine: Machine) -> None:
         if not machine.number:

@@ -13,7 +13,7 @@ import sys
 from pathlib import Path
 
 from quorate.adapters.process.capabilities import NEVER_NEEDED
-from quorate.adapters.process.kernel import give_up_capabilities
+from quorate.adapters.process.kernel import drop_capabilities
 from quorate.resource_host.runner import Runner
 from quorate.resource_host.running_loop import RunningLoop
 from quorate.resource_host.settings import HostSettings
@@ -89,6 +89,6 @@ async def _serve(settings: HostSettings) -> None:
 
 if __name__ == "__main__":
     with contextlib.suppress(OSError):  # a container may forbid the call
-        give_up_capabilities(NEVER_NEEDED)  # resource programs regain all capabilities when they start
+        drop_capabilities(NEVER_NEEDED)  # resource programs regain all capabilities when they start
     with asyncio.Runner(loop_factory=RunningLoop) as loop:
         loop.run(_serve(_settings(sys.argv[1:])))

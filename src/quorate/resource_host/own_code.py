@@ -20,8 +20,8 @@ import uuid
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.process.requests import GROUP_VARIABLE
-from quorate.adapters.program_groups import HOSTS, LimitsUnavailable, first_controllers
+from quorate.adapters.process.requests import CGROUP_VARIABLE
+from quorate.adapters.program_groups import HOSTS, LimitsUnavailable, initial_controllers
 
 PROCESSES: Final = 200
 """The maximum number of processes and threads of the host, including those that the type's code spawns."""
@@ -53,14 +53,14 @@ class OwnCode:
         _, hard = resource.getrlimit(resource.RLIMIT_DATA)
         resource.setrlimit(resource.RLIMIT_DATA, (MEMORY_BYTES, hard))
         with contextlib.suppress(OSError, LimitsUnavailable):
-            parent = first_controllers().parent("pids")
+            parent = initial_controllers().parent("pids")
             _remove_old_groups(parent)
             home = parent / HOSTS if (parent / HOSTS).exists() else parent
             group = parent / f"{NAME}{uuid.uuid4().hex}"
             group.mkdir()
             record.write_text(str(group))
             (group / "pids.max").write_text(str(PROCESSES))
-            os.environ[GROUP_VARIABLE] = str(home / "cgroup.procs")
+            os.environ[CGROUP_VARIABLE] = str(home / "cgroup.procs")
             (group / "cgroup.procs").write_text("0")
             self._group = group
 
@@ -77,7 +77,7 @@ class OwnCode:
         if self._group is not None:
             with contextlib.suppress(OSError):
                 _kill_processes(self._group)
-                Path(os.environ[GROUP_VARIABLE]).write_text("0")
+                Path(os.environ[CGROUP_VARIABLE]).write_text("0")
                 self._group.rmdir()
                 if self._record.read_text() == str(self._group):  # after an upgrade, the file belongs to the next host
                     self._record.unlink()

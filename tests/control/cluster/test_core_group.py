@@ -134,7 +134,7 @@ async def made_certificate(world: NodeInMemory) -> None:
 def given(world: NodeInMemory, *names: str) -> Command:
     text, key = sign_for_cluster(world.signer._file_paths.pki, names)
     request = GivenCertificate(certificate=text, key=key)
-    assert pki.belong_together(text.encode(), key.encode())
+    assert pki.is_key_pair(text.encode(), key.encode())
     return lambda view, change_context: certificate.use_given_certificate(view, request, change_context)
 
 
@@ -177,9 +177,9 @@ async def test_certificate_of_the_site_stays_and_its_problems_are_reported(world
 
 def test_certificate_and_key_of_different_pairs_do_not_belong_together() -> None:
     first, second = pki.create_ca("first"), pki.create_ca("second")
-    assert pki.belong_together(first.certificate, first.key)
-    assert not pki.belong_together(first.certificate, second.key)
-    assert not pki.belong_together(b"no certificate", first.key)
+    assert pki.is_key_pair(first.certificate, first.key)
+    assert not pki.is_key_pair(first.certificate, second.key)
+    assert not pki.is_key_pair(b"no certificate", first.key)
 
 
 async def test_changed_address_is_used_at_once_and_dns_names_lead_to_it(world: NodeInMemory) -> None:

@@ -283,7 +283,7 @@ def node_spec(node: int) -> NodeSpec:
     )
 
 
-def make_pki(file_paths: FilePaths, node: int = 1) -> pki.Issued:
+def make_pki(file_paths: FilePaths, node: int = 1) -> pki.CertificateAndKey:
     """Write the certificates and keys of a node. Return the user authority."""
     key = pki.generate_key()
     request = pki.create_csr(key, f"node{node}").decode()
@@ -319,4 +319,4 @@ async def issue_client_certificate(world: NodeInMemory, directory: Path, name: s
     files = {"client.pem": certificate.encode(), "client.key": key, "node-ca.pem": authority.encode()}
     pki.write_files(directory, files)
     record = UserCertificate(name=name, role=role, issued_at=world.wall_time(), expires_s=int(world.now_s) + 86_400)
-    await world.put((keys.USER + pki.request_key_hash(request.encode()), record))
+    await world.put((keys.USER + pki.csr_key_hash(request.encode()), record))

@@ -15,7 +15,7 @@ from in_memory.command_line import CommandLine, command_line
 from in_memory.node_in_memory import NodeInMemory, issue_client_certificate
 from servers.tcp_proxy import TcpProxy
 
-from quorate.adapters.profiles import Profile, write_profile
+from quorate.adapters.profiles import ClientContext, write_context
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.control.events.stream import EventBus
@@ -89,7 +89,7 @@ class TwoNodes:
         await issue_client_certificate(first, directory, USER, "administrator")
         certificate, key, authority = ((directory / f).read_text() for f in ("client.pem", "client.key", "node-ca.pem"))
         urls = tuple(f"https://127.0.0.1:{proxy.port}" for proxy in self.proxies)
-        made = Profile(
+        made = ClientContext(
             cluster="alpha",
             endpoints=urls,
             certificate=certificate,
@@ -97,7 +97,7 @@ class TwoNodes:
             authority=authority,
             servers=(first.public_key,),
         )
-        write_profile(directory, made)
+        write_context(directory, made)
 
     async def stop(self) -> None:
         """Stop both nodes."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import struct
 
-from quorate.adapters.scsi.commands import Action, ScsiResponse, Status, Writers
+from quorate.adapters.scsi.commands import Action, ReservationType, ScsiResponse, Status
 
 GOOD, CONFLICT = ScsiResponse(Status.GOOD), ScsiResponse(Status.RESERVATION_CONFLICT)
 _WRITE = 0x2A
@@ -40,7 +40,7 @@ class MemorySession:
     def send(self, command: bytes, data: bytes) -> ScsiResponse:
         disk = self._disk
         if command[0] == _WRITE:
-            is_registrant = disk.writers == Writers.REGISTRANTS and self in disk.keys
+            is_registrant = disk.writers == ReservationType.REGISTRANTS and self in disk.keys
             return GOOD if disk.holder in (None, self) or is_registrant else CONFLICT
         action, (key, other) = Action(command[1]), struct.unpack(">QQ8x", data)
         if action != Action.REGISTER_AND_IGNORE and key != disk.keys.get(self, 0):

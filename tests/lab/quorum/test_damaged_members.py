@@ -13,8 +13,8 @@ from real_nodes.made_labs import group_names, on_loopback, quorate_output, shown
 from real_nodes.own_member import file_paths
 from real_nodes.under_watch import Cluster, until
 
-from quorate.adapters.etcd.data_file import data_file, read_applied_entry
-from quorate.adapters.etcd.log_end import read_log_end
+from quorate.adapters.etcd.data_file import data_file, read_applied_index
+from quorate.adapters.etcd.log_end import read_wal_end
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import Scenario
 from quorate.model.base import encode
@@ -35,7 +35,7 @@ def check_all_have(lab: Lab, group: str, *nodes: int) -> None:
 
 
 def last_entry(data: Path) -> int:
-    end = read_log_end(data)
+    end = read_wal_end(data)
     assert end is not None
     return end.last_entry
 
@@ -74,7 +74,7 @@ def test_member_whose_files_were_copied_while_it_ran_skips_no_change(nodes: tupl
         quorate_output(lab, 1, "group", "create", "kept")
         written = last_entry(data)
         quorate_output(lab, 1, "group", "create", "later")
-        until("the data file has the change", lambda: read_applied_entry(data) >= written, TIMEOUT_S)
+        until("the data file has the change", lambda: read_applied_index(data) >= written, TIMEOUT_S)
         for node in nodes:
             lab.power_off(node)
             file_paths(lab, node).seen_logs.unlink(missing_ok=True)  # no node has noted the newest entries

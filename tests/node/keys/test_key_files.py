@@ -105,7 +105,7 @@ def test_users_can_connect_at_every_step_of_a_key_replacement_even_after_a_crash
     """A crash can interrupt a step between any two files. Other nodes can be one step ahead or behind."""
     key = pki.generate_key()
     request = pki.create_csr(key, "ann")
-    issued: dict[pki.Issued, bytes] = {}
+    issued: dict[pki.CertificateAndKey, bytes] = {}
     for earlier, later in itertools.pairwise(states(directory)):
         before, after = list(key_files.key_files(earlier).items()), list(key_files.key_files(later).items())
         for count in range(len(after) + 1):

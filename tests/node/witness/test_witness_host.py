@@ -212,7 +212,7 @@ async def test_witness_host_renews_its_certificate_and_a_node_warns_if_this_fail
         assert problem is not None
         assert problem.code == "witness_certificate_expires"
         enrolled = EnrolledWitness(name="third", address=HERE, peer_port=before.peer_port, keys_number=1)
-        await world.put((keys.WITNESS + pki.request_key_hash(pki.create_csr(key, "third")), enrolled))
+        await world.put((keys.WITNESS + pki.csr_key_hash(pki.create_csr(key, "third")), enrolled))
         server = ApiServer()
         await server.start(world, None, [(HERE, 0)], TlsPaths.in_directory(FilePaths(tmp_path).pki))
         directory.write_record(replace(before, nodes=(witnessed(1, api_port=server.ports[0], key=world.public_key),)))
@@ -221,7 +221,7 @@ async def test_witness_host_renews_its_certificate_and_a_node_warns_if_this_fail
                 pass
         await server.stop()
     renewed = (directory.pki / key_names.NODE).read_bytes()
-    assert pki.matches(renewed, key)
+    assert pki.matches_key(renewed, key)
     assert (
         read_certificate(ssl.PEM_cert_to_DER_cert(renewed.decode())).expires_at - datetime.now(UTC)
     ).days > RENEW_DAYS

@@ -12,7 +12,7 @@ import pytest
 from in_memory.node_in_memory import make_pki, node_spec
 from real_nodes.cable import Namespace, cable, run
 
-from quorate.adapters.etcd.peers import Peers
+from quorate.adapters.etcd.peers import PeerClient
 from quorate.control.nodes.join_witness import witnessed_node
 from quorate.files import key_names
 from quorate.model.base import replace
@@ -49,7 +49,7 @@ def test_route_to_a_node_moves_unless_the_node_itself_answers(
         server = await asyncio.start_server(serve, spec.fabric_address, 0, ssl=None if program == "no tls" else tls)
         port = server.sockets[0].getsockname()[1]
         node = replace(witnessed_node(spec), addresses={"a": neighbour.own}, peer_port=port)
-        peers = Peers(tls_context(own.pki))
+        peers = PeerClient(tls_context(own.pki))
         async with server, contextlib.aclosing(peers):
             with contextlib.closing(WitnessRoutes(witness.own, peers)) as routes:
                 await routes.keep([node])

@@ -19,13 +19,13 @@ from types import TracebackType
 from typing import Literal, Self
 
 from quorate.adapters.etcd.connections import (
-    CONNECT_S,
-    Connections,
+    CONNECT_TIMEOUT_S,
+    ConnectionPool,
+    build_headers,
     describe_error,
-    frame,
-    head,
-    problem_of,
-    take_message,
+    frame_message,
+    grpc_error,
+    pop_message,
 )
 from quorate.adapters.etcd.errors import EtcdError, NoResponse, NotSent, Refused
 from quorate.adapters.etcd.http2 import Connection
@@ -66,14 +66,14 @@ RETRY_PAUSE_S = 0.02
 """Pause in seconds between two rounds over all endpoints, so that refused connections cause no busy loop."""
 
 LONG_PAUSE_S = 0.2
-LONG_FAILURE_LIMITS = 40
+LONG_FAILURE_TIMEOUTS = 40
 """After failing for this many connect timeouts (10 s by default), the client backs off to the long pause. No
 election or takeover lasts that long."""
 
-ADMIN_S = 5.0
+ADMIN_TIMEOUT_S = 5.0
 """Timeout in seconds for membership changes and other rare calls."""
 
-DEFRAGMENT_S = 60.0
+DEFRAGMENT_TIMEOUT_S = 60.0
 
 LARGE_BYTES = 1 << 20
 """Response size above which decoding moves to a thread."""
@@ -91,19 +91,19 @@ class EtcdClient:
     """
 
     def __init__(
-        self, endpoints: Sequence[str], *, tls: ssl.SSLContext | None = None, connect_s: float = CONNECT_S
+        self, endpoints: Sequence[str], *, tls: ssl.SSLContext | None = None, connect_s: float = CONNECT_TIMEOUT_S
     ) -> None:
         if tls is None and any(endpoint.startswith("https:") for endpoint in endpoints):
             raise ValueError("https endpoints need a TLS context")
         self._endpoints = tuple(endpoint.rstrip("/") for endpoint in endpoints)
         self._avoid_until: dict[str, float] = {}
-        self._doubtful: frozenset[str] = frozenset()
+        self._suspect: frozenset[str] = frozenset()
         self._waits: dict[asyncio.Timeout, str] = {}
         """The endpoint of each watch that awaits its next message, keyed by the timeout that can interrupt it."""
         self._fails_since = self._failed_at = -math.inf
         """Times of the first and last failure in the current run of consecutive failures."""
         self.tls = tls
-        self._connections = Connections(tls, connect_s)
+        self._connections = ConnectionPool(tls, connect_s)
 
     async def __aenter__(self) -> Self:
         return self
@@ -117,12 +117,12 @@ class EtcdClient:
         """Close every connection to etcd."""
         self._connections.close()
 
-    def use_connect_limit(self, connect_s: float) -> None:
+    def set_connect_timeout(self, connect_s: float) -> None:
         """Set the connect timeout, from which the other timeouts are derived."""
         self._connections.connect_s = connect_s
 
     @property
-    def brief_s(self) -> float:
+    def short_timeout_s(self) -> float:
         """Timeout for a small request on a new connection, and how long a failed endpoint is tried last."""
         return 4 * self._connections.connect_s
 
@@ -138,14 +138,14 @@ class EtcdClient:
     def retry_pause_s(self) -> float:
         """Seconds that a caller should wait after a failure. The pause grows during a long etcd outage."""
         failed_s = self._failed_at - self._fails_since if self._has_just_failed() else 0.0
-        return LONG_PAUSE_S if failed_s > LONG_FAILURE_LIMITS * self._connections.connect_s else RETRY_PAUSE_S
+        return LONG_PAUSE_S if failed_s > LONG_FAILURE_TIMEOUTS * self._connections.connect_s else RETRY_PAUSE_S
 
     def _has_just_failed(self) -> bool:
-        return asyncio.get_running_loop().time() - self._failed_at < 2 * self.brief_s
+        return asyncio.get_running_loop().time() - self._failed_at < 2 * self.short_timeout_s
 
-    async def use_tls(self, tls: ssl.SSLContext) -> None:
+    async def set_tls(self, tls: ssl.SSLContext) -> None:
         """Switch to a new TLS context. Existing connections are closed, and their requests fail."""
-        previous, self._connections, self.tls = self._connections, Connections(tls, self._connections.connect_s), tls
+        previous, self._connections, self.tls = self._connections, ConnectionPool(tls, self._connections.connect_s), tls
         previous.close()
 
     def endpoints_by_preference(self) -> tuple[str, ...]:
@@ -153,31 +153,31 @@ class EtcdClient:
         now = asyncio.get_running_loop().time()
 
         def sort_key(endpoint: str) -> tuple[bool, bool]:
-            return endpoint in self._doubtful, self._avoid_until.get(endpoint, now) > now
+            return endpoint in self._suspect, self._avoid_until.get(endpoint, now) > now
 
         return tuple(sorted(self._endpoints, key=sort_key))
 
-    def use(self, endpoints: Sequence[str], doubtful: Iterable[str] = ()) -> None:
+    def set_endpoints(self, endpoints: Sequence[str], suspect: Iterable[str] = ()) -> None:
         """Replace the list of endpoints, the preferred one first.
 
-        Requests in flight are unaffected, but a watch on an endpoint that becomes `doubtful` is aborted. Those
+        Requests in flight are unaffected, but a watch on an endpoint that becomes `suspect` is aborted. Those
         endpoints are tried last, even after ones that have just failed: an unreachable machine uses up a request's
         whole timeout, while a member that had no leader may soon have one.
         """
         self._endpoints = tuple(endpoint.rstrip("/") for endpoint in endpoints)
-        self._doubtful = frozenset(endpoint.rstrip("/") for endpoint in doubtful)
-        for wait in [wait for wait, endpoint in self._waits.items() if self._is_doubtful(endpoint)]:
+        self._suspect = frozenset(endpoint.rstrip("/") for endpoint in suspect)
+        for wait in [wait for wait, endpoint in self._waits.items() if self._is_suspect(endpoint)]:
             del self._waits[wait]
             if not wait.expired():
                 wait.reschedule(0.0)
 
-    def _is_doubtful(self, endpoint: str) -> bool:
+    def _is_suspect(self, endpoint: str) -> bool:
         """Return True if this endpoint is suspect and another one is not."""
-        return endpoint in self._doubtful and not self._doubtful.issuperset(self._endpoints)
+        return endpoint in self._suspect and not self._suspect.issuperset(self._endpoints)
 
     def avoid(self, endpoint: str) -> None:
-        """Try this endpoint last for the next `brief_s` seconds."""
-        self._avoid_until[endpoint] = asyncio.get_running_loop().time() + self.brief_s
+        """Try this endpoint last for the next `short_timeout_s` seconds."""
+        self._avoid_until[endpoint] = asyncio.get_running_loop().time() + self.short_timeout_s
 
     # Keys
 
@@ -197,36 +197,40 @@ class EtcdClient:
         """Return the keys of one range by a linearizable read."""
         return await self._request("KV/Range", request, RangeResponse, timeout_s=timeout_s, repeatable=True)
 
-    async def compact(self, revision: int, *, timeout_s: float = ADMIN_S) -> None:
+    async def compact(self, revision: int, *, timeout_s: float = ADMIN_TIMEOUT_S) -> None:
         """Compact the history before `revision`. Raises Refused if it is already compacted."""
         request = CompactionRequest(revision)
         await self._request("KV/Compact", request, HeaderResponse, timeout_s=timeout_s, repeatable=False)
 
-    async def watch(self, endpoint: str, create: WatchCreate, *, silence_s: float) -> AsyncGenerator[WatchResponse]:
+    async def watch(
+        self, endpoint: str, create: WatchCreate, *, idle_timeout_s: float
+    ) -> AsyncGenerator[WatchResponse]:
         """Yield the responses of one watch on one endpoint.
 
-        The end of the stream is always an error. Raises NoResponse after `silence_s` without a message, so the watch must
+        The end of the stream is always an error. Raises NoResponse after `idle_timeout_s` without a message, so the watch must
         request more frequent progress notifications. Also raises NoResponse as soon as the endpoint becomes suspect,
         because heartbeats detect a lost node earlier.
         """
         connections = self._connections
-        connection, content = await connections.take(endpoint), bytearray()
+        connection, content = await connections.acquire(endpoint), bytearray()
         try:
-            connection.send(head(endpoint, _path("Watch/Watch")), frame(encode(WatchRequest(create))), more=True)
-            while part := await self._next_part(endpoint, connection, silence_s):
+            connection.send(
+                build_headers(endpoint, _path("Watch/Watch")), frame_message(encode(WatchRequest(create))), more=True
+            )
+            while part := await self._next_chunk(endpoint, connection, idle_timeout_s):
                 content += part
-                while (message := take_message(content)) is not None:
+                while (message := pop_message(content)) is not None:
                     yield _decode(message, WatchResponse)
         except OSError as error:
             raise NoResponse(describe_error(error)) from error
         finally:
-            connections.give_back(endpoint, connection)
-        raise problem_of(connection.headers) or NoResponse("etcd ended the watch stream")
+            connections.release(endpoint, connection)
+        raise grpc_error(connection.headers) or NoResponse("etcd ended the watch stream")
 
-    async def _next_part(self, endpoint: str, connection: Connection, silence_s: float) -> bytes:
+    async def _next_chunk(self, endpoint: str, connection: Connection, idle_timeout_s: float) -> bytes:
         """Return the next chunk of a stream, or b"" at its end. Raises NoResponse if the endpoint is suspect."""
         try:
-            async with asyncio.timeout(0.0 if self._is_doubtful(endpoint) else silence_s) as wait:
+            async with asyncio.timeout(0.0 if self._is_suspect(endpoint) else idle_timeout_s) as wait:
                 self._waits[wait] = endpoint
                 try:
                     return await connection.read()
@@ -240,10 +244,10 @@ class EtcdClient:
     async def status(self, endpoint: str, *, timeout_s: float | None = None) -> Status:
         """Return one member's own status. Also works if the member has no leader."""
         return await self._post(
-            endpoint, "Maintenance/Status", Empty(), Status, timeout_s or self.brief_s, with_leader=False
+            endpoint, "Maintenance/Status", Empty(), Status, timeout_s or self.short_timeout_s, with_leader=False
         )
 
-    async def digest(self, endpoint: str, prefix: str, revision: int, *, timeout_s: float = ADMIN_S) -> str:
+    async def digest(self, endpoint: str, prefix: str, revision: int, *, timeout_s: float = ADMIN_TIMEOUT_S) -> str:
         """Return a hash of all keys under a prefix, from the member's local data at one revision."""
         start = prefix.encode()
         end = start[:-1] + bytes([start[-1] + 1])
@@ -251,11 +255,11 @@ class EtcdClient:
         response = await self._post(endpoint, "KV/Range", request, RangeResponse, timeout_s)
         return await in_thread(_digest, response)
 
-    async def page(self, endpoint: str, path: str) -> str:
+    async def http_get(self, endpoint: str, path: str) -> str:
         """GET an HTTP path such as `/metrics` from one member, and return the body."""
-        return await self._connections.get(endpoint, path, self.brief_s)
+        return await self._connections.get(endpoint, path, self.short_timeout_s)
 
-    async def members(self, *, timeout_s: float = ADMIN_S) -> tuple[Member, ...]:
+    async def members(self, *, timeout_s: float = ADMIN_TIMEOUT_S) -> tuple[Member, ...]:
         """Return all etcd members, including every membership change acknowledged before this call.
 
         An endpoint lists only the changes that it has applied, so its list may be stale (etcd before 3.5 has no
@@ -288,7 +292,7 @@ class EtcdClient:
         """Add a member before it starts. A learner gets all data, but has no vote."""
         request = MemberAddRequest(tuple(peer_urls), isLearner=learner)
         call = "Cluster/MemberAdd"
-        return await self._request(call, request, MemberAddResponse, timeout_s=ADMIN_S, repeatable=False)
+        return await self._request(call, request, MemberAddResponse, timeout_s=ADMIN_TIMEOUT_S, repeatable=False)
 
     async def promote_member(self, member_id: int) -> tuple[Member, ...]:
         """Promote a learner to a voting member. Raises Refused if it has not caught up yet."""
@@ -298,35 +302,35 @@ class EtcdClient:
         """Remove a member permanently. Its data directory must never be reused."""
         return await self._change_member("Cluster/MemberRemove", member_id)
 
-    async def move_member(self, member_id: int, peer_urls: Sequence[str]) -> tuple[Member, ...]:
+    async def update_member(self, member_id: int, peer_urls: Sequence[str]) -> tuple[Member, ...]:
         """Update the peer URLs of a voting member, never of a learner. Idempotent."""
         request = MemberUpdateRequest(member_id, tuple(peer_urls))
         call = "Cluster/MemberUpdate"
-        response = await self._request(call, request, MemberListResponse, timeout_s=ADMIN_S, repeatable=True)
+        response = await self._request(call, request, MemberListResponse, timeout_s=ADMIN_TIMEOUT_S, repeatable=True)
         return response.members
 
     async def alarms(self) -> tuple[Alarm, ...]:
         """Return the alarms of etcd that are active."""
         return await self._alarm(AlarmRequest("GET"))
 
-    async def withdraw_alarm(self, member_id: int, alarm: Literal["NOSPACE", "CORRUPT"]) -> tuple[Alarm, ...]:
+    async def disarm_alarm(self, member_id: int, alarm: Literal["NOSPACE", "CORRUPT"]) -> tuple[Alarm, ...]:
         """Disarm an alarm after its cause was fixed. Idempotent."""
         return await self._alarm(AlarmRequest("DEACTIVATE", member_id, alarm))
 
     async def defragment(self, endpoint: str) -> None:
         """Defragment one member's database. The member serves no requests meanwhile."""
-        await self._post(endpoint, "Maintenance/Defragment", Empty(), HeaderResponse, DEFRAGMENT_S)
+        await self._post(endpoint, "Maintenance/Defragment", Empty(), HeaderResponse, DEFRAGMENT_TIMEOUT_S)
 
     # Sending requests
 
     async def _change_member(self, call: str, member_id: int) -> tuple[Member, ...]:
         request = MemberIdRequest(member_id)
-        response = await self._request(call, request, MemberListResponse, timeout_s=ADMIN_S, repeatable=False)
+        response = await self._request(call, request, MemberListResponse, timeout_s=ADMIN_TIMEOUT_S, repeatable=False)
         return response.members
 
     async def _alarm(self, request: AlarmRequest) -> tuple[Alarm, ...]:
         call = "Maintenance/Alarm"
-        return (await self._request(call, request, AlarmResponse, timeout_s=ADMIN_S, repeatable=True)).alarms
+        return (await self._request(call, request, AlarmResponse, timeout_s=ADMIN_TIMEOUT_S, repeatable=True)).alarms
 
     async def _request(
         self,

@@ -17,10 +17,10 @@ from quorate.adapters.etcd.errors import EtcdError, NoResponse, NotSent, Refused
 from quorate.adapters.etcd.http2 import Connection, Headers
 from quorate.runtime.tasks import start_task
 
-CONNECT_S = 0.25
+CONNECT_TIMEOUT_S = 0.25
 """Default connect timeout in seconds, including the TLS handshake."""
 
-KEEP_S = 60.0
+IDLE_TIMEOUT_S = 60.0
 """Seconds after which an idle connection is closed."""
 
 LATE_RESPONSE_S = 2.0
@@ -35,14 +35,14 @@ _PREFIX_BYTES = 5
 """Size of the gRPC message prefix: a compression flag (never set) and the length."""
 
 
-class Connections:
+class ConnectionPool:
     """The connection pool of one client. With `tls`, members need a certificate from the trusted CA."""
 
-    def __init__(self, tls: ssl.SSLContext | None, connect_s: float = CONNECT_S) -> None:
+    def __init__(self, tls: ssl.SSLContext | None, connect_s: float = CONNECT_TIMEOUT_S) -> None:
         self._tls, self.connect_s = tls, connect_s
         self._is_closed = False
         self._used = set[Connection]()
-        self._unused: list[tuple[float, str, Connection]] = []
+        self._idle: list[tuple[float, str, Connection]] = []
         """Idle connections, each with the time of its last request and its endpoint."""
         self._late: dict[Connection, tuple[str, asyncio.TimerHandle]] = {}
         """Connections whose callers gave up, each with its endpoint and the timer that ends its wait."""
@@ -58,18 +58,18 @@ class Connections:
             del self._handshakes[opening]
         for connection in tuple(self._late):
             self._end_wait(connection)
-        for connection in (*self._used, *(connection for *_, connection in self._unused)):
+        for connection in (*self._used, *(connection for *_, connection in self._idle)):
             connection.close()
-        self._unused.clear()
+        self._idle.clear()
 
-    async def take(self, endpoint: str, timeout_s: float = math.inf) -> Connection:
-        """Acquire a connection for one request; release it with `give_back`. Raises NotSent."""
+    async def acquire(self, endpoint: str, timeout_s: float = math.inf) -> Connection:
+        """Acquire a connection for one request; release it with `release`. Raises NotSent."""
         for answered in [one for one in self._late if one.is_free]:
             self._end_wait(answered)
-        for number in range(len(self._unused) - 1, -1, -1):
-            _, other, connection = self._unused[number]
+        for number in range(len(self._idle) - 1, -1, -1):
+            _, other, connection = self._idle[number]
             if other == endpoint:
-                del self._unused[number]
+                del self._idle[number]
                 if connection.is_free:
                     self._used.add(connection)
                     return connection
@@ -117,7 +117,7 @@ class Connections:
         if not opening.cancelled() and opening.exception() is None:
             self._keep_if_free(endpoint, opening.result())
 
-    def give_back(self, endpoint: str, connection: Connection) -> None:
+    def release(self, endpoint: str, connection: Connection) -> None:
         """Return a connection to the pool, if its request has finished or may finish soon."""
         self._used.discard(connection)
         if connection.awaits_response and not self._is_closed:
@@ -134,19 +134,19 @@ class Connections:
     def _keep_if_free(self, endpoint: str, connection: Connection) -> None:
         now = asyncio.get_running_loop().time()
         if connection.is_free and not self._is_closed:
-            self._unused.append((now, endpoint, connection))
+            self._idle.append((now, endpoint, connection))
         else:
             connection.close()
-        while self._unused and self._unused[0][0] < now - KEEP_S:
-            self._unused.pop(0)[2].close()
+        while self._idle and self._idle[0][0] < now - IDLE_TIMEOUT_S:
+            self._idle.pop(0)[2].close()
 
     async def call(
         self, endpoint: str, path: str, message: bytes, *, timeout_s: float, with_leader: bool = True
     ) -> bytes:
         """Make a unary gRPC call, and return the response message. Raises EtcdError."""
-        request_headers = head(endpoint, path, with_leader=with_leader)
-        headers, content = await self._exchange(endpoint, request_headers, frame(message), timeout_s)
-        problem = problem_of(headers)
+        request_headers = build_headers(endpoint, path, with_leader=with_leader)
+        headers, content = await self._exchange(endpoint, request_headers, frame_message(message), timeout_s)
+        problem = grpc_error(headers)
         if problem is not None:
             raise problem
         if len(content) < _PREFIX_BYTES or len(content) != _PREFIX_BYTES + int.from_bytes(content[1:_PREFIX_BYTES]):
@@ -158,7 +158,7 @@ class Connections:
 
         Without TLS, etcd serves these paths only over HTTP/1.1.
         """
-        headers, content = await self._exchange(endpoint, head(endpoint, path, method="GET"), b"", timeout_s)
+        headers, content = await self._exchange(endpoint, build_headers(endpoint, path, method="GET"), b"", timeout_s)
         if headers.get(":status") != "200":
             raise NoResponse(f"the member has no page {path}")
         return content.decode(errors="replace")
@@ -167,26 +167,26 @@ class Connections:
         self, endpoint: str, headers: Headers, content: bytes, timeout_s: float
     ) -> tuple[Mapping[str, str], bytes]:
         began_at = asyncio.get_running_loop().time()
-        connection = await self.take(endpoint, timeout_s)
+        connection = await self.acquire(endpoint, timeout_s)
         try:
             async with asyncio.timeout_at(began_at + timeout_s):
                 connection.send(headers, content)
                 response = await connection.read_all()
                 return connection.headers, response
         except OSError as error:
-            self._close_unused(endpoint, began_at)  # only a newer response proves that the member is alive
+            self._close_idle(endpoint, began_at)  # only a newer response proves that the member is alive
             raise NoResponse(describe_error(error)) from error
         finally:
-            self.give_back(endpoint, connection)
+            self.release(endpoint, connection)
 
-    def _close_unused(self, endpoint: str, before: float) -> None:
-        for unused in [unused for unused in self._unused if unused[1] == endpoint and unused[0] <= before]:
-            self._unused.remove(unused)
+    def _close_idle(self, endpoint: str, before: float) -> None:
+        for unused in [unused for unused in self._idle if unused[1] == endpoint and unused[0] <= before]:
+            self._idle.remove(unused)
             unused[2].close()
 
 
 @lru_cache(maxsize=256)
-def head(endpoint: str, path: str, *, with_leader: bool = True, method: str = "POST") -> Headers:
+def build_headers(endpoint: str, path: str, *, with_leader: bool = True, method: str = "POST") -> Headers:
     """Return the headers of a request."""
     address = urlsplit(endpoint)
     headers = [(":method", method), (":scheme", address.scheme), (":path", path), (":authority", address.netloc)]
@@ -196,12 +196,12 @@ def head(endpoint: str, path: str, *, with_leader: bool = True, method: str = "P
     return tuple(headers)
 
 
-def frame(message: bytes) -> bytes:
+def frame_message(message: bytes) -> bytes:
     """Add the gRPC length prefix to a message."""
     return b"\0" + len(message).to_bytes(4) + message
 
 
-def take_message(content: bytearray) -> bytes | None:
+def pop_message(content: bytearray) -> bytes | None:
     """Pop the first gRPC message from a response buffer. Return None if it is incomplete."""
     end = _PREFIX_BYTES + int.from_bytes(content[1:_PREFIX_BYTES])
     if len(content) < max(end, _PREFIX_BYTES):
@@ -211,7 +211,7 @@ def take_message(content: bytearray) -> bytes | None:
     return message
 
 
-def problem_of(headers: Mapping[str, str]) -> EtcdError | None:
+def grpc_error(headers: Mapping[str, str]) -> EtcdError | None:
     """Return the error in the gRPC status of a response, or None on success."""
     code = headers.get("grpc-status", "")
     if not code.isdecimal():

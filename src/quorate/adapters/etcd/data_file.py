@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.etcd.log_end import UnreadableLog, has_taken_other_id, read_log_end
+from quorate.adapters.etcd.log_end import UnreadableWal, has_wrong_member_id, read_wal_end
 from quorate.files.paths import create_directory, fsync_directory
 
 _PAGE: Final = struct.Struct("=QHHI")
@@ -42,23 +42,23 @@ def data_file(data_dir: Path) -> Path:
     return data_dir / "member" / "snap" / "db"
 
 
-def read_applied_entry(data_dir: Path) -> int:
+def read_applied_index(data_dir: Path) -> int:
     """Return the index of the last Raft entry applied to the data file. Raises UnreadableData."""
-    with _opened(data_file(data_dir)) as tree:
+    with _open_tree(data_file(data_dir)) as tree:
         return tree.unpack(_NUMBER, tree.values(tree.bucket(b"meta"))[_APPLIED])[0]
 
 
-def has_wrong_log(data_dir: Path, member: str = "") -> bool:
+def has_mismatched_wal(data_dir: Path, member: str = "") -> bool:
     """Return True if the data file is ahead of the WAL, so that etcd would skip new entries.
 
     Given a `member` ID, also return True if the WAL belongs to another member.
     """
     try:
-        end = read_log_end(data_dir)
-        if member and has_taken_other_id(end, member):
+        end = read_wal_end(data_dir)
+        if member and has_wrong_member_id(end, member):
             return True
-        return end is not None and read_applied_entry(data_dir) > end.last_entry
-    except (UnreadableLog, UnreadableData):
+        return end is not None and read_applied_index(data_dir) > end.last_entry
+    except (UnreadableWal, UnreadableData):
         return False  # etcd reports such corruption when it starts
 
 
@@ -71,11 +71,11 @@ def copy_for_new_cluster(source: Path, target: Path) -> None:
     target.mkdir(mode=0o700)
     create_directory(path.parent)
     shutil.copy(data_file(source), path)
-    with _opened(path, write=True) as tree:
+    with _open_tree(path, write=True) as tree:
         for name in tree.buckets.keys() & {b"members", b"members_removed", b"alarm"}:
             at = tree.bucket(name)
-            number, _, _, further = tree.unpack(_PAGE, at)
-            os.pwrite(tree.descriptor, _PAGE.pack(number, _LEAF, 0, further), at)
+            number, _, _, overflow = tree.unpack(_PAGE, at)
+            os.pwrite(tree.descriptor, _PAGE.pack(number, _LEAF, 0, overflow), at)
         meta = tree.values(tree.bucket(b"meta"))
         os.pwrite(tree.descriptor, _NUMBER.pack(0), meta[_APPLIED])
         if b"term" in meta:  # since etcd 3.5
@@ -132,7 +132,7 @@ class _Tree:
 
 
 @contextlib.contextmanager
-def _opened(path: Path, *, write: bool = False) -> Iterator[_Tree]:
+def _open_tree(path: Path, *, write: bool = False) -> Iterator[_Tree]:
     try:
         with path.open("r+b" if write else "rb") as file:
             yield _Tree(file.fileno())

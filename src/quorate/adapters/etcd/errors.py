@@ -68,6 +68,6 @@ class Refused(EtcdError):
         return "CORRUPT" if "corrupt cluster" in self.message else None
 
     @property
-    def blames_request(self) -> bool:
+    def is_bad_request(self) -> bool:
         """True if the request itself is invalid: too large, too many operations, malformed or a bad revision."""
         return self.code in {INVALID_ARGUMENT, OUT_OF_RANGE} or "message larger than max" in self.message

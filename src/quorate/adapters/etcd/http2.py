@@ -29,7 +29,7 @@ Headers = Sequence[tuple[str, str]]
 _WINDOW_BYTES: Final = 1 << 24
 """Size of the client's flow-control window."""
 
-_FIRST_WINDOW_BYTES: Final = (1 << 16) - 1
+_INITIAL_WINDOW_BYTES: Final = (1 << 16) - 1
 """HTTP/2's initial flow-control window."""
 
 _UNREAD_BYTES: Final = 1 << 20
@@ -170,7 +170,7 @@ class Connection(asyncio.Protocol):
         """Send the connection preface, and enlarge the flow-control window."""
         self._transport = cast("asyncio.Transport", transport)
         self._http.initiate_connection()
-        self._http.increment_flow_control_window(_WINDOW_BYTES - _FIRST_WINDOW_BYTES)
+        self._http.increment_flow_control_window(_WINDOW_BYTES - _INITIAL_WINDOW_BYTES)
         self._write()
 
     def connection_lost(self, exc: Exception | None) -> None:  # type: ignore[explicit-override]

@@ -39,12 +39,12 @@ class _Snapshot(Message, frozen=True):
     last_entry: Annotated[int, 1] = 0
 
 
-class UnreadableLog(Exception):
+class UnreadableWal(Exception):
     """Raised if the WAL cannot be parsed. etcd reports the details when it starts."""
 
 
-def read_log_end(data_dir: Path) -> MemberLog | None:
-    """Return the member ID and last log index, or None if there is no WAL yet. Raises UnreadableLog."""
+def read_wal_end(data_dir: Path) -> MemberLog | None:
+    """Return the member ID and last log index, or None if there is no WAL yet. Raises UnreadableWal."""
     try:
         found = None
         for path in sorted((data_dir / "member" / "wal").glob("*.wal"), reverse=True):
@@ -52,11 +52,11 @@ def read_log_end(data_dir: Path) -> MemberLog | None:
             if found is None or found.last_entry:
                 return found
     except (OSError, ValueError, IndexError) as problem:
-        raise UnreadableLog(f"{data_dir}: {problem}") from problem
+        raise UnreadableWal(f"{data_dir}: {problem}") from problem
     return found
 
 
-def has_taken_other_id(end: MemberLog | None, member: str) -> bool:
+def has_wrong_member_id(end: MemberLog | None, member: str) -> bool:
     """Return True if a new member runs with an ID other than `member` (hex), and so never gets an entry.
 
     A new member gets its ID from a peer, and a restarting peer lists past members while it replays its WAL.

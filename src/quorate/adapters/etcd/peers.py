@@ -62,7 +62,7 @@ class PeerResponse(LocalValue):
         return self.witness_message == "lacks data" and is_meant
 
 
-class Peers:
+class PeerClient:
     """Sends requests to the peer ports of members. Call `aclose` after use."""
 
     def __init__(self, tls: ssl.SSLContext) -> None:
@@ -83,7 +83,7 @@ class Peers:
     async def members(self, url: str) -> tuple[Member, ...]:
         """Return the members that the peer at `url` lists. Raises PeerUnreachable."""
         content, _ = await self._get(f"{url.rstrip('/')}/members")
-        return read_members(content, url)
+        return parse_members(content, url)
 
     async def _get(self, url: str) -> tuple[bytes, bytes]:
         """Return the response body and the peer's certificate."""
@@ -106,11 +106,11 @@ def parse_peer_response(body: bytes) -> PeerResponse:
     try:
         status = decode(body, WitnessStatus)
     except Damaged:
-        return PeerResponse(runs=True, etcd=read_versions(body)[0])
+        return PeerResponse(runs=True, etcd=parse_versions(body)[0])
     return PeerResponse(runs=False, witness_message=status.witness, members=status.members)
 
 
-def read_versions(body: bytes) -> tuple[str, str]:
+def parse_versions(body: bytes) -> tuple[str, str]:
     """Parse a `/version` response into server version and cluster version (major.minor). Both can be empty."""
     try:
         found = msgspec.json.decode(body, type=_Versions)
@@ -119,7 +119,7 @@ def read_versions(body: bytes) -> tuple[str, str]:
     return dotted(numbers(found.etcdserver)), dotted(numbers(found.etcdcluster)[:2])
 
 
-def read_members(body: bytes, where: str) -> tuple[Member, ...]:
+def parse_members(body: bytes, where: str) -> tuple[Member, ...]:
     """Parse a `/members` response. Raises PeerUnreachable."""
     try:
         listed = _LIST.decode(body)

@@ -20,7 +20,7 @@ BUNDLED_BINARY = Path(sys.prefix) / "bin" / "etcd"
 """The etcd bundled with this version of Quorate. Installing a later package does not replace it."""
 
 PROGRESS_INTERVAL_MS = 400
-"""Interval of progress notifications on an idle watch. `store.WATCH_SILENCE_S` is longer, so one may be late."""
+"""Interval of progress notifications on an idle watch. `store.WATCH_IDLE_TIMEOUT_S` is longer, so one may be late."""
 
 MAX_TXN_OPS = 2048
 """Maximum number of guards, and of writes, in one transaction.

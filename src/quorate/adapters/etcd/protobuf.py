@@ -21,7 +21,7 @@ import msgspec
 
 AnyMessage = TypeVar("AnyMessage", bound="Message")
 
-_NUMBER, _BYTES = 0, 2
+_VARINT, _BYTES = 0, 2
 """The two wire types that etcd uses: varint and length-delimited."""
 
 _MAX_BITS: Final = 64
@@ -46,16 +46,16 @@ class _Field(NamedTuple):
 def encode(message: Message) -> bytes:
     """Serialize a message."""
     parts: list[bytes] = []
-    for name, tag, kind, names, is_repeated, is_alternative in _fields(type(message)):
+    for name, tag, kind, names, is_repeated, is_oneof in _fields(type(message)):
         value = getattr(message, name)
-        if value is None or not (value or is_alternative):
+        if value is None or not (value or is_oneof):
             continue
         for item in value if is_repeated else (value,):
-            if tag[0] & 7 == _NUMBER:
-                parts += tag, _encode_number(names.index(item) if names else item)
+            if tag[0] & 7 == _VARINT:
+                parts += tag, _encode_varint(names.index(item) if names else item)
             else:
                 content = item if kind is bytes else item.encode() if kind is str else encode(item)
-                parts += tag, _encode_number(len(content)), content
+                parts += tag, _encode_varint(len(content)), content
     return b"".join(parts)
 
 
@@ -77,7 +77,7 @@ def _decode(data: bytes, kind: type[AnyMessage], at: int, end: int) -> AnyMessag
         tag = data[at]
         at += 1
         if tag > 0x7F:
-            tag, at = _decode_number(data, at - 1)
+            tag, at = _decode_varint(data, at - 1)
         value = data[at]
         at += 1
         if value > 0x7F:
@@ -91,19 +91,19 @@ def _decode(data: bytes, kind: type[AnyMessage], at: int, end: int) -> AnyMessag
                 raise ValueError(f"a number has more than {_MAX_BITS} bits")
             value |= byte << shift
             at += 1
-        form = tag & 7
+        wire_type = tag & 7
         start = at
-        if form == _BYTES:
+        if wire_type == _BYTES:
             at += value
-        elif form != _NUMBER:
-            raise ValueError(f"etcd has no fields of form {form}")
+        elif wire_type != _VARINT:
+            raise ValueError(f"etcd has no fields of form {wire_type}")
         if at > end:
             raise ValueError("a field is longer than its message")
         if tag not in readers:
             continue
         name, field_kind, names, is_repeated = readers[tag]
         item: Any
-        if form == _NUMBER:
+        if wire_type == _VARINT:
             item = names[value] if names else value if field_kind is int else value != 0
         elif field_kind is bytes:
             item = data[start:at]
@@ -120,7 +120,7 @@ def _decode(data: bytes, kind: type[AnyMessage], at: int, end: int) -> AnyMessag
     return kind(**values)
 
 
-def _encode_number(value: int) -> bytes:
+def _encode_varint(value: int) -> bytes:
     if value < 0x80:
         return _SMALL_NUMBERS[value]
     written = bytearray()
@@ -131,7 +131,7 @@ def _encode_number(value: int) -> bytes:
     return bytes(written)
 
 
-def _decode_number(data: bytes, at: int) -> tuple[int, int]:
+def _decode_varint(data: bytes, at: int) -> tuple[int, int]:
     """Return the varint at an offset, and the offset after it."""
     value = 0
     for shift in range(0, _MAX_BITS, 7):
@@ -149,11 +149,11 @@ def _fields(kind: type[Message]) -> tuple[_Field, ...]:
     for name, annotated in get_type_hints(kind, include_extras=True).items():
         hint, number = get_args(annotated)
         parts = get_args(hint)
-        is_repeated, is_alternative = get_origin(hint) is tuple, NoneType in parts
-        hint = parts[0] if is_repeated or is_alternative else hint
+        is_repeated, is_oneof = get_origin(hint) is tuple, NoneType in parts
+        hint = parts[0] if is_repeated or is_oneof else hint
         names = get_args(hint) if get_origin(hint) is Literal else ()
-        form = _NUMBER if names or hint in {int, bool} else _BYTES
-        found.append(_Field(name, _encode_number(number << 3 | form), hint, names, is_repeated, is_alternative))
+        wire_type = _VARINT if names or hint in {int, bool} else _BYTES
+        found.append(_Field(name, _encode_varint(number << 3 | wire_type), hint, names, is_repeated, is_oneof))
     return tuple(found)
 
 
@@ -161,6 +161,6 @@ def _fields(kind: type[Message]) -> tuple[_Field, ...]:
 def _readers(kind: type[Message]) -> dict[int, tuple[str, type, tuple[str, ...], bool]]:
     """Map each tag to its field's name, type, enum names and `is_repeated`."""
     return {
-        _decode_number(field.tag, 0)[0]: (field.name, field.kind, field.names, field.is_repeated)
+        _decode_varint(field.tag, 0)[0]: (field.name, field.kind, field.names, field.is_repeated)
         for field in _fields(kind)
     }

@@ -44,12 +44,12 @@ from quorate.model.records import (
 from quorate.ports.store import Compacted, OutcomeUnknown, StoreAlarm, StoreError, StoreRefused, StoreUnavailable
 from quorate.runtime.threads import in_thread
 
-WATCH_SILENCE_S = 1.0
+WATCH_IDLE_TIMEOUT_S = 1.0
 """Seconds without a message after which a watch reconnects to another endpoint.
 
 This spans several progress notifications (`program.PROGRESS_INTERVAL_MS`)."""
 
-WATCH_LAG_S = 2.0
+MAX_WATCH_LAG_S = 2.0
 """Seconds that a watch may lag behind the revision of reads before it reconnects to another endpoint."""
 
 _NEVER_WRITTEN = RequestOp(request_delete_range=DeleteRangeRequest(b"\xff"))
@@ -127,7 +127,7 @@ class EtcdStore:
         which happens if only the quorum resource votes and no node controls it.
         """
         watch_state = WatchState(
-            prefix, generation=self.generation, after_revision=after_revision, lag_limit_s=WATCH_LAG_S
+            prefix, generation=self.generation, after_revision=after_revision, max_lag_s=MAX_WATCH_LAG_S
         )
         while True:
             endpoint = next(iter(self._etcd_client.endpoints_by_preference()), "")
@@ -159,7 +159,7 @@ class EtcdStore:
 
     async def _read_stream(self, endpoint: str, watch_state: WatchState) -> AsyncGenerator[WatchBatch]:
         now = asyncio.get_running_loop().time
-        messages = self._etcd_client.watch(endpoint, watch_state.start_request(), silence_s=WATCH_SILENCE_S)
+        messages = self._etcd_client.watch(endpoint, watch_state.start_request(), idle_timeout_s=WATCH_IDLE_TIMEOUT_S)
         async with aclosing(messages):
             async for message in messages:
                 batch = watch_state.receive(message)
@@ -206,9 +206,9 @@ MANY_ITEMS = 5000
 def _items(txn_response: TxnResponse) -> tuple[KeyValue, ...]:
     """Return the keys of a response, sorted and deduplicated, because ranges may overlap."""
     found: dict[str, KeyValue] = {}
-    for response in txn_response.responses:
-        if response.response_range is not None:
-            for stored in response.response_range.kvs:
+    for op in txn_response.responses:
+        if op.response_range is not None:
+            for stored in op.response_range.kvs:
                 key = decode_key(stored.key)
                 found[key] = KeyValue(key, stored.value, stored.create_revision, stored.mod_revision)
     return tuple(found[key] for key in sorted(found))
@@ -219,7 +219,7 @@ def _store_error(error: EtcdError, *, default_error: type[StoreError]) -> StoreE
     if isinstance(error, Refused):
         if error.alarm is not None:
             return StoreAlarm(error.alarm)
-        if error.blames_request:
+        if error.is_bad_request:
             return StoreRefused(error.message)
     if error.proves_not_executed:
         return StoreUnavailable(str(error))

@@ -35,11 +35,11 @@ class WatchBroken(EtcdError):
 class WatchState:
     """The state of a watch of `prefix` that has seen all events up to `revision`."""
 
-    def __init__(self, prefix: str, *, generation: int, after_revision: int, lag_limit_s: float) -> None:
+    def __init__(self, prefix: str, *, generation: int, after_revision: int, max_lag_s: float) -> None:
         self.revision = after_revision
         self._prefix = prefix
         self._generation = generation
-        self._lag_limit_s = lag_limit_s
+        self._max_lag_s = max_lag_s
         self._events: list[Event] = []
         self._starts_one_earlier = False
         self._lag_start: tuple[int, float] | None = None
@@ -81,14 +81,14 @@ class WatchState:
         self.revision = max(event.kv.mod_revision for event in new_events)
         return WatchBatch(Position(self._generation, self.revision), tuple(_change(event) for event in new_events))
 
-    def check_lag(self, noted_revision: int, now: float) -> None:
+    def check_lag(self, known_revision: int, now: float) -> None:
         """Raise WatchBroken if the watch has lagged behind the highest known revision for too long."""
         if self._lag_start is not None and self.revision >= self._lag_start[0]:
             self._lag_start = None
-        if self._lag_start is None and noted_revision > self.revision:
-            self._lag_start = (noted_revision, now)
-        if self._lag_start is not None and now - self._lag_start[1] > self._lag_limit_s:
-            raise WatchBroken(f"the watch is at revision {self.revision}, but reads are at revision {noted_revision}")
+        if self._lag_start is None and known_revision > self.revision:
+            self._lag_start = (known_revision, now)
+        if self._lag_start is not None and now - self._lag_start[1] > self._max_lag_s:
+            raise WatchBroken(f"the watch is at revision {self.revision}, but reads are at revision {known_revision}")
 
     def _created(self, store_revision: int) -> None:
         if store_revision > self.revision > 0 and not self._starts_one_earlier:

@@ -30,6 +30,6 @@ class Announcer:
         if self._socket is None or len(hardware) != 6 or not any(hardware):
             return
         protocol = ndp if ":" in address else arp
-        for packet in protocol.announcements(hardware, address):
+        for packet in protocol.build_announcements(hardware, address):
             with contextlib.suppress(OSError):
                 self._socket.sendto(packet, (interface_name, protocol.ETHER_TYPE))

@@ -32,12 +32,12 @@ class ArpPacket:
     target_address: str
 
 
-def probe(hardware: bytes, address: str) -> bytes:
+def build_probe(hardware: bytes, address: str) -> bytes:
     """Build an ARP probe. Its sender address is zero, so it claims nothing (RFC 5227 section 1.1)."""
     return _build(ArpPacket(REQUEST, hardware, "0.0.0.0", bytes(6), address))  # noqa: S104 - no address, not all
 
 
-def announcement(hardware: bytes, address: str, operation: int = REQUEST) -> bytes:
+def build_announcement(hardware: bytes, address: str, operation: int = REQUEST) -> bytes:
     """Build a gratuitous ARP packet (RFC 5227 section 1.1).
 
     Some neighbors accept it only as a request, others only as a reply.
@@ -55,12 +55,12 @@ def parse(frame: bytes) -> ArpPacket | None:
     return ArpPacket(fields[7], fields[8], address_text(fields[9]), fields[10], address_text(fields[11]))
 
 
-def announcements(hardware: bytes, address: str) -> tuple[bytes, ...]:
+def build_announcements(hardware: bytes, address: str) -> tuple[bytes, ...]:
     """Build a gratuitous ARP request and a gratuitous ARP reply for an address."""
-    return announcement(hardware, address, REQUEST), announcement(hardware, address, REPLY)
+    return build_announcement(hardware, address, REQUEST), build_announcement(hardware, address, REPLY)
 
 
-def claimed(frame: bytes) -> tuple[str, bytes] | None:
+def parse_claim(frame: bytes) -> tuple[str, bytes] | None:
     """Return the IP address that a frame's sender uses or probes for, and the sender's MAC address.
 
     Return None if the frame is not ARP.

@@ -104,7 +104,7 @@ class RouteSocket:
         """Close the socket."""
         self._socket.close()
 
-    def keep_secondaries(self, interface_index: int) -> None:
+    def promote_secondaries(self, interface_index: int) -> None:
         """Enable promote_secondaries on an interface. Raises OSError.
 
         By default, deleting the primary address of a subnet deletes its secondary addresses too.
@@ -221,7 +221,7 @@ def links_and_addresses() -> tuple[list[Link], list[InterfaceAddress]] | None:
         return None
 
 
-def has_strict_source_check(interface: str) -> bool:
+def has_strict_rp_filter(interface: str) -> bool:
     """Return True if rp_filter is 1. The kernel uses the higher one of the values for `all` and for the interface."""
     values = [0]
     for name in ("all", interface):

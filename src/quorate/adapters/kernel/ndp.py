@@ -28,21 +28,21 @@ _UNSPECIFIED: Final = bytes(16)
 _ALL_NODES: Final = address_bytes("ff02::1")
 
 
-def probe(hardware: bytes, address: str) -> bytes:
+def build_probe(hardware: bytes, address: str) -> bytes:
     """Build a duplicate address detection probe (RFC 4862 section 5.4.2)."""
     target = address_bytes(address)
     group = address_bytes("ff02::1:ff00:0")[:13] + target[13:]
     return _build(hardware, _UNSPECIFIED, group, _MESSAGE.pack(_SOLICITATION, 0, 0, 0, target))
 
 
-def announcements(hardware: bytes, address: str) -> tuple[bytes, ...]:
+def build_announcements(hardware: bytes, address: str) -> tuple[bytes, ...]:
     """Build the unsolicited neighbor advertisements for an address (RFC 4861 section 7.2.6)."""
     target = address_bytes(address)
     body = _MESSAGE.pack(_ADVERTISEMENT, 0, 0, _OVERRIDE, target) + _TARGET_HARDWARE + hardware
     return (_build(hardware, target, _ALL_NODES, body),)
 
 
-def claimed(frame: bytes) -> tuple[str, bytes] | None:
+def parse_claim(frame: bytes) -> tuple[str, bytes] | None:
     """Return the IP address that a frame's sender advertises or probes for, and the sender's MAC address.
 
     Return None for any other frame.

@@ -32,9 +32,9 @@ ANNOUNCE_AFTER_S: Final = (0.0, 0.1, 0.5, 1.0, 2.0)
 
 They are repeated because hosts and switches may miss the first ones while a port comes up."""
 
-KEPT_S: Final = 5.0
+IDLE_TIMEOUT_S: Final = 5.0
 """Maximum time in seconds that an idle socket stays open for the next probe."""
-_FRAMES_AT_ONCE: Final = 100
+_FRAMES_PER_READ: Final = 100
 """Maximum frames read per event loop iteration, so that a busy network starves nothing else."""
 _FRAME_BYTES: Final = 128
 _ATTACH_FILTER: Final = 26
@@ -61,7 +61,7 @@ class Neighbours:
         count. Raises OSError (no permission, no such interface).
         """
         loop = asyncio.get_running_loop()
-        with self._socket(interface_name, address) as packets, packets.claim_of(address, ignored) as claim:
+        with self._socket(interface_name, address) as packets, packets.watch_claims(address, ignored) as claim:
             packet = packets.protocol.probe(packets.hardware, address)
             deadline_s = loop.time() + timeout_ms / 1000
             for number in range(1, PROBE_COUNT + 1) if packets.has_neighbours else ():
@@ -91,7 +91,7 @@ class Neighbours:
                     passed_s = after_s
                 if not may_announce():
                     return
-                for packet in packets.protocol.announcements(packets.hardware, address):
+                for packet in packets.protocol.build_announcements(packets.hardware, address):
                     packets.send(packet)
 
     def close(self) -> None:
@@ -113,7 +113,7 @@ class Neighbours:
         finally:
             packets.users -= 1
             if not packets.users:
-                asyncio.get_running_loop().call_later(KEPT_S, self._close_unused, key, packets)
+                asyncio.get_running_loop().call_later(IDLE_TIMEOUT_S, self._close_unused, key, packets)
 
     def _close_unused(self, key: tuple[str, ModuleType], packets: _PacketSocket) -> None:
         if not packets.users:
@@ -160,7 +160,7 @@ class _PacketSocket:
         self._socket.send(packet)
 
     @contextmanager
-    def claim_of(self, address: str, ignored: Collection[str]) -> Iterator[asyncio.Future[bytes]]:
+    def watch_claims(self, address: str, ignored: Collection[str]) -> Iterator[asyncio.Future[bytes]]:
         """Yield a future for the MAC address of the next machine that claims the address."""
         claim: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
         address = address_text(address_bytes(address))
@@ -180,7 +180,7 @@ class _PacketSocket:
             _ = start_thread(opened.close, "close packet socket", daemon=True)
 
     def _read(self) -> None:
-        for _ in range(_FRAMES_AT_ONCE):
+        for _ in range(_FRAMES_PER_READ):
             try:
                 frame = self._socket.recv(_FRAME_BYTES)
             except OSError:  # nothing is left, or the interface went down

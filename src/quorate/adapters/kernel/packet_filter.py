@@ -59,7 +59,7 @@ class _FilterTable:
     def remove(self) -> None:
         """Delete the table with its content. Do nothing if it does not exist."""
         for family in rules.FAMILIES:
-            self._try_commit([rules.removal(self._table, family)])
+            self._try_commit([rules.remove_message(self._table, family)])
 
     def _try_commit(self, entries: Iterable[rules.Entry]) -> bool:
         """Commit a batch. Return False if it removes or replaces a missing element. Raises GuardRefused."""
@@ -70,7 +70,7 @@ class _FilterTable:
         return True
 
     def _commit(self, entries: Iterable[rules.Entry]) -> None:
-        for message in self._exchange(rules.batch(entries), until_done=False):
+        for message in self._exchange(rules.build_batch(entries), until_done=False):
             if message.kind == netlink.ERROR and message.error_number:
                 raise self._error(message.error_number)
 
@@ -109,9 +109,9 @@ class AddressGuard(_FilterTable):
 
         Raises GuardRefused. If the guard already contains addresses and a lease, they are kept.
         """
-        self._commit(rules.installation(self._table, rules.FAMILIES_4))
+        self._commit(rules.install_messages(self._table, rules.FAMILIES_4))
         try:
-            self._commit(rules.installation(self._table, (rules.FAMILY_IP6,)))
+            self._commit(rules.install_messages(self._table, (rules.FAMILY_IP6,)))
         except GuardError:
             self._families = rules.FAMILIES_4
 
@@ -120,13 +120,13 @@ class AddressGuard(_FilterTable):
         if timeout_ms <= 0:
             self.revoke()
             return
-        if self._try_commit(rules.renewal(self._table, self._families, timeout_ms)):
+        if self._try_commit(rules.renew_messages(self._table, self._families, timeout_ms)):
             return
         # There is no element to replace: this is the first renewal, or the previous lease has expired. The new IPv4 and
         # IPv6 elements may expire a tick apart.
         for family in self._families:
-            if not self._try_commit(rules.renewal(self._table, (family,), timeout_ms)):
-                self._commit([rules.lease_start(self._table, family, timeout_ms)])
+            if not self._try_commit(rules.renew_messages(self._table, (family,), timeout_ms)):
+                self._commit([rules.grant_message(self._table, family, timeout_ms)])
 
     def revoke(self) -> None:
         """Block all guarded addresses immediately. Raises GuardMissing if there is no guard, GuardRefused."""
@@ -134,26 +134,26 @@ class AddressGuard(_FilterTable):
             family for family in self._families if not self._try_commit([rules.revoke_message(self._table, family)])
         ]
         if missing:
-            self.protected()  # raises GuardMissing if the guard is missing, and not only its lease
+            self.list_protected()  # raises GuardMissing if the guard is missing, and not only its lease
 
     def protect(self, address: str) -> None:
         """Guard an address, so that it is blocked without a lease. Raises GuardMissing, GuardRefused."""
-        self._commit([rules.guard_address(self._table, family, address) for family in rules.families_of(address)])
+        self._commit([rules.protect_message(self._table, family, address) for family in rules.families_of(address)])
 
     def unprotect(self, address: str) -> None:
         """Stop guarding an address. Idempotent. Remove the address from its interface first."""
         for family in rules.families_of(address):
-            self._try_commit([rules.free_address(self._table, family, address)])
+            self._try_commit([rules.unprotect_message(self._table, family, address)])
 
-    def protected(self) -> tuple[str, ...]:
+    def list_protected(self) -> tuple[str, ...]:
         """Return the addresses that the guard protects. Raises GuardMissing, GuardRefused."""
         found: list[str] = []
         for family in set(self._families) - {rules.FAMILY_ARP}:  # `arp` guards the same addresses as `ip`
-            for message in self._exchange(rules.dump_guarded(self._table, family), until_done=True):
+            for message in self._exchange(rules.dump_request(self._table, family), until_done=True):
                 if message.kind == netlink.ERROR and message.error_number:
                     raise self._error(message.error_number)
                 if message.kind not in (netlink.ERROR, netlink.DONE):
-                    found += rules.dumped_addresses(message)
+                    found += rules.parse_dump(message)
         return tuple(sorted(found))
 
 
@@ -167,6 +167,6 @@ class Isolation(_FilterTable):
         entries: list[rules.Entry] = []
         for family in (rules.FAMILY_IP, rules.FAMILY_IP6):
             own = [one for one in known if (":" in one) == (family == rules.FAMILY_IP6)]
-            entries += rules.isolation(self._table, family, own, timeout_ms) if own else []
+            entries += rules.isolate_messages(self._table, family, own, timeout_ms) if own else []
         if entries:
             self._commit(entries)

@@ -77,7 +77,7 @@ class Entry:
     body: bytes
 
 
-def batch(entries: Iterable[Entry], sequence: int = 1) -> bytes:
+def build_batch(entries: Iterable[Entry], sequence: int = 1) -> bytes:
     """Serialize an atomic batch. The last message requests an ACK; any message may return an error."""
     listed = list(entries)
     parts = [_message(_BATCH_BEGIN, netlink.REQUEST, sequence, 0, b"", _SUBSYSTEM)]
@@ -93,7 +93,7 @@ def families_of(address: str) -> tuple[int, ...]:
     return (FAMILY_IP6,) if ":" in address else FAMILIES_4
 
 
-def installation(table: str, families: Iterable[int]) -> list[Entry]:
+def install_messages(table: str, families: Iterable[int]) -> list[Entry]:
     """Return the messages that install the address guard. Addresses that are already guarded stay guarded."""
     entries: list[Entry] = []
     for family in families:
@@ -111,7 +111,7 @@ def installation(table: str, families: Iterable[int]) -> list[Entry]:
     return entries
 
 
-def isolation(table: str, family: int, addresses: Iterable[str], timeout_ms: int) -> list[Entry]:
+def isolate_messages(table: str, family: int, addresses: Iterable[str], timeout_ms: int) -> list[Entry]:
     """Return the messages that block all packets from and to these addresses for `timeout_ms` milliseconds.
 
     Each address times out in the kernel. Afterwards the table blocks nothing.
@@ -131,12 +131,12 @@ def isolation(table: str, family: int, addresses: Iterable[str], timeout_ms: int
     return entries
 
 
-def removal(table: str, family: int) -> Entry:
+def remove_message(table: str, family: int) -> Entry:
     """Return the message that deletes the address guard's table of one family with its content."""
     return Entry(family, _DELETE_TABLE, 0, text(1, table))
 
 
-def lease_start(table: str, family: int, timeout_ms: int) -> Entry:
+def grant_message(table: str, family: int, timeout_ms: int) -> Entry:
     """Return the message that unblocks the guarded addresses for `timeout_ms`."""
     body = _elements(table, LEASE, [_PROTOCOL[family]], timeout_ms)
     return Entry(family, _NEW_ELEMENT, netlink.CREATE, body)
@@ -148,7 +148,7 @@ def revoke_message(table: str, family: int) -> Entry:
     return Entry(family, _DELETE_ELEMENT, 0, _elements(table, LEASE, [_PROTOCOL[family]]))
 
 
-def renewal(table: str, families: Iterable[int], timeout_ms: int) -> list[Entry]:
+def renew_messages(table: str, families: Iterable[int], timeout_ms: int) -> list[Entry]:
     """Return the messages that replace the `lease` element with one that expires in `timeout_ms`.
 
     Send them in one batch, so that every packet sees either the old element or the new one.
@@ -156,28 +156,28 @@ def renewal(table: str, families: Iterable[int], timeout_ms: int) -> list[Entry]
     return [
         entry
         for family in families
-        for entry in (revoke_message(table, family), lease_start(table, family, timeout_ms))
+        for entry in (revoke_message(table, family), grant_message(table, family, timeout_ms))
     ]
 
 
-def guard_address(table: str, family: int, address: str) -> Entry:
+def protect_message(table: str, family: int, address: str) -> Entry:
     """Return the message that adds an address to the guarded addresses."""
     return Entry(family, _NEW_ELEMENT, netlink.CREATE, _elements(table, GUARDED, [netlink.address_bytes(address)]))
 
 
-def free_address(table: str, family: int, address: str) -> Entry:
+def unprotect_message(table: str, family: int, address: str) -> Entry:
     """Return the message that removes an address from the guarded addresses."""
     return Entry(family, _DELETE_ELEMENT, 0, _elements(table, GUARDED, [netlink.address_bytes(address)]))
 
 
-def dump_guarded(table: str, family: int) -> bytes:
+def dump_request(table: str, family: int) -> bytes:
     """Return the request that dumps the guarded addresses of a family. It needs no batch."""
     kind = (_SUBSYSTEM << 8) | _GET_ELEMENT
     return _message(kind, netlink.REQUEST | netlink.DUMP, 1, family, text(1, table) + text(2, GUARDED))
 
 
-def dumped_addresses(message: netlink.Message) -> list[str]:
-    """Parse the addresses in one reply to `dump_guarded`."""
+def parse_dump(message: netlink.Message) -> list[str]:
+    """Parse the addresses in one reply to `dump_request`."""
     listed = netlink.attributes(message.body[4:]).get(3, b"")
     keys = (netlink.attributes(element).get(1, b"") for _, element in netlink.attribute_list(listed))
     return [netlink.address_text(netlink.attributes(key)[1]) for key in keys if key]

@@ -23,17 +23,17 @@ async def ping(address: str) -> None:
     total = sum(struct.unpack("!10H", body), request << 8)
     packet = struct.pack("!BBH", request, 0, -total % 0xFFFF) + body
     try:
-        own = socket.socket(family, socket.SOCK_RAW, protocol)
+        sock = socket.socket(family, socket.SOCK_RAW, protocol)
     except PermissionError:
-        own = socket.socket(family, socket.SOCK_DGRAM, protocol)  # net.ipv4.ping_group_range may allow this
-    with own:
-        own.setblocking(False)
-        own.connect(target)
+        sock = socket.socket(family, socket.SOCK_DGRAM, protocol)  # net.ipv4.ping_group_range may allow this
+    with sock:
+        sock.setblocking(False)
+        sock.connect(target)
         while True:
-            own.send(packet)
+            sock.send(packet)
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(REPEAT_S):
                     while True:
-                        received = (await asyncio.get_running_loop().sock_recv(own, 256))[-len(packet) :]
+                        received = (await asyncio.get_running_loop().sock_recv(sock, 256))[-len(packet) :]
                         if received[0] == reply and received.endswith(body[2:]):
                             return

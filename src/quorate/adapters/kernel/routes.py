@@ -40,7 +40,7 @@ class Routes:
         """Close the socket. The addresses and routes stay."""
         self._socket.close()
 
-    def own(self, address: str) -> None:
+    def add_address(self, address: str) -> None:
         """Add an address to the loopback interface. Idempotent."""
         value = netlink.address_bytes(address)
         body = (
@@ -50,7 +50,7 @@ class Routes:
         )
         self._change(_NEW_ADDRESS, netlink.CREATE | netlink.REPLACE, body)
 
-    def disown(self, address: str) -> None:
+    def remove_address(self, address: str) -> None:
         """Remove an address from the loopback interface. Idempotent."""
         body = (
             _ADDRESS.pack(socket.AF_INET, 32, 0, 0, socket.if_nametoindex("lo"))
@@ -58,7 +58,7 @@ class Routes:
         )  # fmt: skip
         self._change(_DELETE_ADDRESS, 0, body)
 
-    def route(self, address: str, gateway: str, source: str) -> None:
+    def set_route(self, address: str, gateway: str, source: str) -> None:
         """Add or replace the host route to `address` via `gateway`."""
         body = (
             _ROUTE.pack(socket.AF_INET, 32, 0, 0, _MAIN_TABLE, _PROTOCOL_STATIC, 0, _UNICAST, 0)

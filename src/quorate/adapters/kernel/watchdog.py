@@ -25,7 +25,7 @@ SUPPORT_BYTES: Final = 40
 """Size of the kernel's struct watchdog_info in bytes: options, firmware version, 32 bytes of identity."""
 MAGIC_CLOSE: Final = 0x0100
 CAN_SET_TIMEOUT: Final = 0x0080
-FIRST_WATCHDOG: Final = os.makedev(10, 130)
+LEGACY_WATCHDOG: Final = os.makedev(10, 130)
 """Device number of /dev/watchdog, an alias of watchdog0 that has no sysfs attributes of its own."""
 
 
@@ -62,7 +62,7 @@ class DeviceWatchdog:
         number = self._path.stat().st_rdev  # the path can be a link, or have any name
         description = (
             "class/watchdog/watchdog0"
-            if number == FIRST_WATCHDOG
+            if number == LEGACY_WATCHDOG
             else f"dev/char/{os.major(number)}:{os.minor(number)}"
         )
         nowayout = self._sysfs / description / "nowayout"

@@ -20,11 +20,11 @@ class Account:
 
     name: str
     home: str
-    user: int
-    group: int
+    uid: int
+    gid: int
 
     @classmethod
-    def of(cls, name: str) -> Account:
+    def lookup(cls, name: str) -> Account:
         """Return the account with this user name. Raises KeyError."""
         found = pwd.getpwnam(name)
         return cls(name, found.pw_dir, found.pw_uid, found.pw_gid)
@@ -32,25 +32,25 @@ class Account:
     def become(self) -> None:
         """Drop privileges to this user permanently. Raises OSError."""
         if os.geteuid() == 0:
-            os.initgroups(self.name, self.group)
-            os.setgid(self.group)
-            os.setuid(self.user)
-        elif os.geteuid() != self.user:
+            os.initgroups(self.name, self.gid)
+            os.setgid(self.gid)
+            os.setuid(self.uid)
+        elif os.geteuid() != self.uid:
             raise PermissionError("only root can start a program as another user")
 
     @contextlib.contextmanager
     def impersonate(self) -> Iterator[None]:
         """Switch this root process's effective user and groups to this account for the `with` block."""
-        user, group, groups = os.geteuid(), os.getegid(), os.getgroups()
+        uid, gid, groups = os.geteuid(), os.getegid(), os.getgroups()
         death_signal = kernel.get_parent_death_signal()  # changing the UID clears the parent-death signal
-        os.initgroups(self.name, self.group)
-        os.setegid(self.group)
-        os.seteuid(self.user)
+        os.initgroups(self.name, self.gid)
+        os.setegid(self.gid)
+        os.seteuid(self.uid)
         try:
             yield
         finally:
-            os.seteuid(user)
-            os.setegid(group)
+            os.seteuid(uid)
+            os.setegid(gid)
             os.setgroups(groups)
             if death_signal:
-                kernel.die_with_parent(death_signal)
+                kernel.set_parent_death_signal(death_signal)

@@ -36,7 +36,7 @@ while (sysread(STDIN, $_, 1)) {{
 left. Exit on EOF, which means that the resource host has exited."""
 
 
-def namespaces() -> int:
+def namespace_flags() -> int:
     """Return the CLONE_NEW* flags for this process's sandboxes, except the mount namespace.
 
     Without root, a PID namespace also requires a user namespace.
@@ -44,8 +44,8 @@ def namespaces() -> int:
     return kernel.CLONE_NEWPID | (0 if os.geteuid() == 0 else kernel.CLONE_NEWUSER)
 
 
-def fork_init_process(kinds: int, cgroup: str, wake: int, status: int) -> None:
-    """Fork the init process of a new sandbox, with the namespace flags `kinds`.
+def fork_init_process(flags: int, cgroup: str, wake: int, status: int) -> None:
+    """Fork the init process of a new sandbox, with the namespace flags `flags`.
 
     Given a `cgroup` directory, the process is instead the guard of a machine sandbox (`guard_process`). `wake`
     becomes its stdin, and `status` its stdout. It writes a line with its PID (0 if the fork failed), and then `ready`
@@ -53,8 +53,8 @@ def fork_init_process(kinds: int, cgroup: str, wake: int, status: int) -> None:
     """
     user, group = os.geteuid(), os.getegid()
     try:
-        if kernel.fork_sibling(kinds) == 0:
-            _become_init_process(kinds, cgroup, wake, status, user, group)
+        if kernel.fork_sibling(flags) == 0:
+            _become_init_process(flags, cgroup, wake, status, user, group)
     except OSError as problem:
         os.write(status, f"0\n{_explain(problem, user)}\n".encode())
 
@@ -69,19 +69,19 @@ def _explain(problem: OSError, user: int) -> str:
     )
 
 
-def _become_init_process(kinds: int, cgroup: str, wake: int, status: int, user: int, group: int) -> NoReturn:
+def _become_init_process(flags: int, cgroup: str, wake: int, status: int, user: int, group: int) -> NoReturn:
     try:
         # /proc is still the resource host's, so this is the PID as the host sees it.
         os.write(status, f"{os.readlink('/proc/self')}\n".encode())  # noqa: PTH115 - fewer steps in this process
         if not cgroup:  # a guard must outlive the host
-            kernel.die_with_parent(signal.SIGKILL)
-        if kinds & kernel.CLONE_NEWUSER:
+            kernel.set_parent_death_signal(signal.SIGKILL)
+        if flags & kernel.CLONE_NEWUSER:
             Path("/proc/self/setgroups").write_text("deny")
             Path("/proc/self/uid_map").write_text(f"{user} {user} 1")
             Path("/proc/self/gid_map").write_text(f"{group} {group} 1")
-        if kinds & kernel.CLONE_NEWNS and cgroup:
-            guard_process.hide_login_manager()
-        elif kinds & kernel.CLONE_NEWNS:
+        if flags & kernel.CLONE_NEWNS and cgroup:
+            guard_process.hide_logind()
+        elif flags & kernel.CLONE_NEWNS:
             kernel.mount("none", "/proc", "none", kernel.MS_PRIVATE)  # all other mounts still propagate to the node
             kernel.mount("proc", "/proc", "proc", kernel.MS_NOSUID | kernel.MS_NODEV | kernel.MS_NOEXEC)
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)

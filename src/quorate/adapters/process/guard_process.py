@@ -32,7 +32,7 @@ _LOGIN_MANAGER: Final = frozenset({"seats", "io.systemd.Login"})
 _ORIGINAL: Final = ".machine"
 
 
-def hide_login_manager() -> None:
+def hide_logind() -> None:
     """Overmount /run/systemd with symlinks to all its entries except logind's. Raises OSError.
 
     Call it in a new mount namespace. Afterwards, only mounts below /run no longer propagate to the machine.

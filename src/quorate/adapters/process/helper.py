@@ -26,18 +26,18 @@ from typing import Final, assert_never
 
 from quorate.adapters.process import kernel
 from quorate.adapters.process.account import Account
-from quorate.adapters.process.first_process import fork_init_process, namespaces
-from quorate.adapters.process.output import PERIOD_S, Output
+from quorate.adapters.process.first_process import fork_init_process, namespace_flags
+from quorate.adapters.process.output import PERIOD_S, OutputWriter
 from quorate.adapters.process.program_start import (
-    Entrance,
+    SandboxNamespaces,
     send_signals,
     start_program,
     start_program_below_subreaper,
     start_program_on_machine,
 )
 from quorate.adapters.process.requests import (
-    FILES_LIMIT,
-    GROUP_VARIABLE,
+    CGROUP_VARIABLE,
+    MAX_DESCRIPTORS,
     SIZE_LIMIT_BYTES,
     AdoptSandbox,
     OpenSandbox,
@@ -69,10 +69,10 @@ def main() -> None:
 
     The arguments are the socket descriptor, the host's PID, and the path of the lease page or `-`.
     """
-    _leave_limits_of_host()
+    _lift_host_limits()
     control = socket.socket(fileno=int(sys.argv[2]))
     control.set_inheritable(False)
-    kernel.die_with_parent(signal.SIGKILL)
+    kernel.set_parent_death_signal(signal.SIGKILL)
     if os.getppid() != int(sys.argv[3]):
         return  # the host died before the signal was set
     signal.signal(signal.SIGINT, signal.SIG_IGN)
@@ -83,11 +83,11 @@ def main() -> None:
     helper.run()
 
 
-def _leave_limits_of_host() -> None:
+def _lift_host_limits() -> None:
     """Lift the resource host's rlimit and cgroup limits, so that programs do not inherit them."""
     _, hard_limit = resource.getrlimit(resource.RLIMIT_DATA)
     resource.setrlimit(resource.RLIMIT_DATA, (hard_limit, hard_limit))
-    if procs_file := os.environ.get(GROUP_VARIABLE):
+    if procs_file := os.environ.get(CGROUP_VARIABLE):
         with contextlib.suppress(OSError):
             Path(procs_file).write_text("0")
 
@@ -96,16 +96,16 @@ class _Helper:
     def __init__(self, control: socket.socket, lease: LeaseReader | None) -> None:
         self._control = control
         self._lease = lease
-        kinds = namespaces() | (kernel.CLONE_NEWNS if mounts_are_shared() else 0)
+        kinds = namespace_flags() | (kernel.CLONE_NEWNS if mounts_are_shared() else 0)
         self._is_weak = has_weak_isolation(quorate_environment())
-        self._entrance = Entrance(
+        self._namespaces = SandboxNamespaces(
             0 if self._is_weak else kinds, os.open("/proc/self/ns/pid", os.O_RDONLY | os.O_CLOEXEC)
         )
         self._sandboxes: dict[int, int] = {}
         """The pidfd of each sandbox's init process, by PID."""
         self._cgroups: dict[int, Path] = {}
         """The cgroup of each machine sandbox, by its guard's pidfd."""
-        self._outputs: dict[int, Output] = {}
+        self._outputs: dict[int, OutputWriter] = {}
         """Where the output of each program goes, by the descriptor from which the output is read."""
         self._losses_reported_s = 0.0
         self._poll = select.epoll()
@@ -114,18 +114,18 @@ class _Helper:
     def run(self) -> None:
         """Serve requests and forward program output, until the host closes the socket."""
         while True:
-            for descriptor, _ in self._poll.poll(min(self._guard_lease(), self._report_losses())):
+            for descriptor, _ in self._poll.poll(min(self._enforce_lease(), self._report_losses())):
                 if descriptor == self._control.fileno():
-                    packet, files, _, _ = socket.recv_fds(self._control, SIZE_LIMIT_BYTES, FILES_LIMIT)
+                    packet, files, _, _ = socket.recv_fds(self._control, SIZE_LIMIT_BYTES, MAX_DESCRIPTORS)
                     if not packet:
                         return
-                    self._carry_out(decode(packet), files)
+                    self._handle_request(decode(packet), files)
                 elif descriptor in self._outputs:
-                    self._pass_on(descriptor)
+                    self._forward_output(descriptor)
                 else:
                     self._forget_sandbox(descriptor)
 
-    def _guard_lease(self) -> float:
+    def _enforce_lease(self) -> float:
         """Kill all sandboxes if the lease and its grace period have expired. Return seconds until the next check.
 
         Normally the host stops its programs long before that.
@@ -154,13 +154,13 @@ class _Helper:
                 output.report_loss()
         return self._losses_reported_s + PERIOD_S - now_s
 
-    def _carry_out(self, request: Request, files: list[int]) -> None:
+    def _handle_request(self, request: Request, files: list[int]) -> None:
         for descriptor in files:  # a program that inherits these pipes could forge an exit report
             os.set_inheritable(descriptor, False)
         try:
             match request:
                 case OpenSandbox(cgroup):
-                    kinds = self._entrance.kinds & kernel.CLONE_NEWNS if cgroup else self._entrance.kinds
+                    kinds = self._namespaces.flags & kernel.CLONE_NEWNS if cgroup else self._namespaces.flags
                     fork_init_process(kinds, cgroup, *files)
                 case AdoptSandbox(sandbox, cgroup):
                     handle = self._sandboxes[sandbox] = files.pop()
@@ -168,13 +168,13 @@ class _Helper:
                     if cgroup:
                         self._cgroups[handle] = Path(cgroup)
                 case StartProgram(sandbox) if self._sandboxes[sandbox] in self._cgroups:
-                    start_program_on_machine(request, self._entrance, self._sandboxes[sandbox], *files)
+                    start_program_on_machine(request, self._namespaces, self._sandboxes[sandbox], *files)
                 case StartProgram(sandbox) if self._is_weak:
                     start_program_below_subreaper(request, self._sandboxes[sandbox], *files)
                 case StartProgram(sandbox):
-                    start_program(request, self._entrance, self._sandboxes[sandbox], *files)
+                    start_program(request, self._namespaces, self._sandboxes[sandbox], *files)
                 case SendSignals(sandbox):
-                    send_signals(request, self._entrance, self._sandboxes[sandbox])
+                    send_signals(request, self._namespaces, self._sandboxes[sandbox])
                 case ReadOutput():
                     self._read_output(request, *files)
                     files.clear()
@@ -191,12 +191,12 @@ class _Helper:
         account = None
         if request.log_path and request.user:
             with contextlib.suppress(KeyError):
-                account = Account.of(request.user)
+                account = Account.lookup(request.user)
         os.set_blocking(output, False)
-        self._outputs[output] = Output(request.log_path, request.log_limit_bytes, log, account, secrets=secrets)
+        self._outputs[output] = OutputWriter(request.log_path, request.log_limit_bytes, log, account, secrets=secrets)
         self._poll.register(output, select.EPOLLIN)
 
-    def _pass_on(self, descriptor: int) -> None:
+    def _forward_output(self, descriptor: int) -> None:
         """Forward pending output. On EOF, close its files."""
         try:
             data = os.read(descriptor, _CHUNK_BYTES)

@@ -50,7 +50,7 @@ def _raise_on_error(result: int, call: str) -> None:
         raise OSError(number, f"{call}: {os.strerror(number)}")
 
 
-def die_with_parent(signal_number: int) -> None:
+def set_parent_death_signal(signal_number: int) -> None:
     """Set the parent-death signal. A UID change clears it, so call this afterwards (prctl(2))."""
     _raise_on_error(_LIBRARY.prctl(_PR_SET_PDEATHSIG, signal_number, 0, 0, 0), "prctl")
 
@@ -67,7 +67,7 @@ def become_subreaper() -> None:
     _raise_on_error(_LIBRARY.prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0), "prctl")
 
 
-def forbid_new_privileges() -> None:
+def set_no_new_privs() -> None:
     """Set no_new_privs, so that setuid bits and file capabilities grant nothing from now on."""
     _raise_on_error(_LIBRARY.prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), "prctl")
 
@@ -77,7 +77,7 @@ def set_timer_slack(slack_us: int) -> None:
     _raise_on_error(_LIBRARY.prctl(_PR_SET_TIMERSLACK, 1000 * slack_us, 0, 0, 0), "prctl")
 
 
-def timer(after_s: float) -> int:
+def create_timerfd(after_s: float) -> int:
     """Create a one-shot timerfd. `after_s` must be greater than 0 and less than 1."""
     descriptor: int = _LIBRARY.timerfd_create(time.CLOCK_MONOTONIC, os.O_CLOEXEC)
     _raise_on_error(descriptor, "timerfd_create")
@@ -87,7 +87,7 @@ def timer(after_s: float) -> int:
 
 
 @contextlib.contextmanager
-def killed_at(boot_time_s: float) -> Iterator[None]:
+def kill_deadline(boot_time_s: float) -> Iterator[None]:
     """Have the kernel send SIGKILL if this process is still in the block at this CLOCK_BOOTTIME time.
 
     So nothing in the block can run late, even if the process is stopped in between.
@@ -103,13 +103,13 @@ def killed_at(boot_time_s: float) -> Iterator[None]:
         _LIBRARY.timer_delete(timer_id)
 
 
-def forbid_capabilities(numbers: Iterable[int]) -> None:
+def drop_bounding_capabilities(numbers: Iterable[int]) -> None:
     """Drop capabilities from the bounding set, which affects every program executed from now on."""
     for number in numbers:
         _raise_on_error(_LIBRARY.prctl(_PR_CAPBSET_DROP, number, 0, 0, 0), "prctl")
 
 
-def give_up_capabilities(numbers: Iterable[int]) -> None:
+def drop_capabilities(numbers: Iterable[int]) -> None:
     """Drop capabilities from this thread and the threads that it starts. An exec as root regains them."""
     header = (ctypes.c_uint32 * 2)(*_CAPABILITY_HEADER)
     sets = (ctypes.c_uint32 * 6)()  # effective, permitted, inheritable: the lower 32 bits of each, then the upper ones
@@ -152,7 +152,7 @@ def mount(source: str, target: str, kind: str, flags: int) -> None:
     _raise_on_error(result, "mount")
 
 
-def change_root(directory: str) -> None:
+def pivot_root(directory: str) -> None:
     """Pivot the root of the mount namespace to a mount point, and detach the old root."""
     os.chdir(directory)
     _raise_on_error(_LIBRARY.pivot_root(b".", b"."), "pivot_root")

@@ -39,11 +39,11 @@ It takes the PID and the start time in ticks, and raises to reject the process."
 
 LAST_OUTPUT_TIMEOUT_S: Final = 1.0
 """Maximum seconds to wait for a program's final output before its exit is reported. Later output is not lost."""
-OPENINGS: Final = 4
+MAX_CONCURRENT_OPENS: Final = 4
 """Maximum number of sandboxes created concurrently.
 
 If hundreds of programs start together, the first ones then run early instead of all becoming ready at the end."""
-SPARE_KEPT_S: Final = 30.0
+SPARE_TTL_S: Final = 30.0
 """Seconds after which an unused spare sandbox is discarded."""
 MAX_SPARES: Final = 200
 """Maximum number of spare sandboxes. Each takes about 2 MB of memory."""
@@ -51,7 +51,7 @@ CALL_OUTPUT_LIMIT_BYTES: Final = 100_000
 """Maximum output that `Launcher.call` returns. The rest is dropped."""
 
 
-class Launch(LocalValue, kw_only=True):
+class LaunchSpec(LocalValue, kw_only=True):
     """A program to start, with its settings.
 
     The program gets only the variables in `environment`. If `user` is empty, the program runs as the user of the
@@ -80,7 +80,7 @@ class Launch(LocalValue, kw_only=True):
     """Strings to mask in logs. `Launcher.call` returns the output unmasked, for parsing."""
 
 
-class Exit(LocalValue):
+class ExitStatus(LocalValue):
     """The exit code of a program's main process, or the signal that killed it.
 
     Both are None if it was killed together with its sandbox.
@@ -90,18 +90,18 @@ class Exit(LocalValue):
     signal_number: int | None = None
 
     @classmethod
-    def of(cls, exit_code: int | None) -> Exit:
+    def from_code(cls, exit_code: int | None) -> ExitStatus:
         """Convert an exit code from `Sandbox.start`, which is negative for a signal."""
         if exit_code is None or exit_code >= 0:
             return cls(exit_code)
         return cls(signal_number=-exit_code)
 
 
-class ContainedProcess:
+class SandboxedProcess:
     """A running program and its descendants, in their own sandbox."""
 
     def __init__(
-        self, launch: Launch, sandbox: Sandbox, end: asyncio.Future[int | None], output: ProgramOutput
+        self, launch: LaunchSpec, sandbox: Sandbox, end: asyncio.Future[int | None], output: ProgramOutput
     ) -> None:
         self.pid = sandbox.pid
         self._launch = launch
@@ -116,15 +116,15 @@ class ContainedProcess:
         """True if any process of the program is left."""
         return self._sandbox.running
 
-    async def wait(self) -> Exit:
+    async def wait(self) -> ExitStatus:
         """Wait until all processes of the program have exited."""
         return await asyncio.shield(self._finishing)
 
-    def on_exit(self, call: Callable[[Exit], None]) -> None:
+    def on_exit(self, call: Callable[[ExitStatus], None]) -> None:
         """Register a callback for when all processes of the program have exited."""
         self._finishing.add_done_callback(lambda ended: call(ended.result()))
 
-    async def stop(self, grace_s: float) -> Exit:
+    async def stop(self, grace_s: float) -> ExitStatus:
         """Send the stop signal to all processes, kill them after `grace_s`, and wait until they have exited."""
         self._stopping = True
         self._sandbox.send_signals(ALL_PROCESSES, self._launch.stop_signal, signal.SIGCONT)
@@ -133,12 +133,12 @@ class ContainedProcess:
                 return await self.wait()
         return await self.kill()
 
-    async def kill(self) -> Exit:
+    async def kill(self) -> ExitStatus:
         """Kill all processes of the program, and wait until they have exited."""
         self._sandbox.kill()
         return await self.wait()
 
-    async def _finish(self) -> Exit:
+    async def _finish(self) -> ExitStatus:
         self._sandbox.on_empty = self._sandbox.kill
         if self._sandbox.is_empty:
             self._sandbox.kill()
@@ -147,7 +147,7 @@ class ContainedProcess:
             self._sandbox.kill()
         await self._sandbox.ended
         await asyncio.wait({self._output.ended}, timeout=LAST_OUTPUT_TIMEOUT_S)
-        return Exit.of(end)
+        return ExitStatus.from_code(end)
 
 
 class Launcher:
@@ -156,16 +156,16 @@ class Launcher:
     Create it in the main thread: the kernel kills the helpers and all sandboxes when the creating thread exits.
     """
 
-    def __init__(self, lease: Path | None = None, spare_kept_s: float = SPARE_KEPT_S) -> None:
+    def __init__(self, lease: Path | None = None, spare_ttl_s: float = SPARE_TTL_S) -> None:
         """Start the process helper.
 
         `lease` is the path of the node's lease page; the helper kills all programs that outlive its deadline. Unused
-        spare sandboxes are discarded after `spare_kept_s`.
+        spare sandboxes are discarded after `spare_ttl_s`.
         """
         self._sandboxes: set[Sandbox] = set()
         self._kind = WeakSandbox if has_weak_isolation(quorate_environment()) else Sandbox
-        self._opening = asyncio.Semaphore(OPENINGS)
-        self._spare_kept_s = spare_kept_s
+        self._opening = asyncio.Semaphore(MAX_CONCURRENT_OPENS)
+        self._spare_ttl_s = spare_ttl_s
         self._spares: dict[str, asyncio.Task[Sandbox]] = {}
         """Interchangeable pre-created sandboxes, by the resource that may need one soon."""
         self._outputs: dict[str, set[ProgramOutput]] = {"": set()}
@@ -207,7 +207,7 @@ class Launcher:
                 del self._spares[resource]
                 spare.add_done_callback(_kill_spare)
 
-        asyncio.get_running_loop().call_later(self._spare_kept_s, discard_unused)
+        asyncio.get_running_loop().call_later(self._spare_ttl_s, discard_unused)
 
     async def _open(self) -> Sandbox:
         async with self._opening:
@@ -233,7 +233,7 @@ class Launcher:
     async def open_sandbox(self, register: Registration) -> Sandbox:
         """Create an empty sandbox. Raises LaunchFailed, and the errors of `register`."""
         sandbox = await self._spare_or_new()
-        return await _registered(sandbox, register(sandbox.pid, sandbox.start_time_ticks))
+        return await _await_registration(sandbox, register(sandbox.pid, sandbox.start_time_ticks))
 
     async def open_machine_sandbox(self, parent: Path, register: Callable[[Path], Awaitable[None]]) -> Sandbox:
         """Create a sandbox in the machine's PID namespace, in a new cgroup below `parent`.
@@ -243,11 +243,11 @@ class Launcher:
         async with self._opening:
             sandbox = await open_machine_sandbox(self._helper, parent)
         self._keep(sandbox)
-        return await _registered(sandbox, register(sandbox.directory))
+        return await _await_registration(sandbox, register(sandbox.directory))
 
     async def launch(
-        self, launch: Launch, register: Registration, on_line: Callable[[str], None] = lambda _: None
-    ) -> ContainedProcess:
+        self, launch: LaunchSpec, register: Registration, on_line: Callable[[str], None] = lambda _: None
+    ) -> SandboxedProcess:
         """Start a program, and return once it is running.
 
         `on_line` gets each output line, unless the output goes to a file. Raises LaunchFailed, and the errors of
@@ -256,7 +256,7 @@ class Launcher:
         request = _request(launch)
         sandbox = await self.open_sandbox(register)
         pipe, pipe_end = os.pipe()
-        output = self._pass_on_output(
+        output = self._forward_output(
             pipe, ReadOutput(launch.log_path, launch.log_limit_bytes, launch.user), launch.secrets, on_line
         )
         try:
@@ -268,11 +268,11 @@ class Launcher:
             raise
         finally:
             os.close(pipe_end)
-        return ContainedProcess(launch, sandbox, end, output)
+        return SandboxedProcess(launch, sandbox, end, output)
 
     async def call(
-        self, sandbox: Sandbox, launch: Launch, timeout_s: float, on_line: Callable[[str], None]
-    ) -> tuple[Exit | None, str]:
+        self, sandbox: Sandbox, launch: LaunchSpec, timeout_s: float, on_line: Callable[[str], None]
+    ) -> tuple[ExitStatus | None, str]:
         """Run a program to completion in a sandbox, and return its exit status and output.
 
         Background processes keep running, and their output goes to `on_line`. After `timeout_s`, the program's process
@@ -281,12 +281,12 @@ class Launcher:
         data = bytearray()
         pipe, pipe_end = os.pipe()
         reader = PipeReader(pipe, lambda more: data.extend(more[: CALL_OUTPUT_LIMIT_BYTES - len(data)]))
-        end: Exit | None = None
+        end: ExitStatus | None = None
         pid = 0
         try:
             async with asyncio.timeout(timeout_s):
                 pid, ended = await sandbox.start(_request(launch), pipe_end)
-                end = Exit.of(await asyncio.shield(ended))
+                end = ExitStatus.from_code(await asyncio.shield(ended))
         except TimeoutError:
             pass
         finally:
@@ -295,11 +295,11 @@ class Launcher:
             os.close(pipe_end)
             rest = reader.detach()
             if rest >= 0:
-                output = self._pass_on_output(rest, ReadOutput("", 0, ""), launch.secrets, on_line)
+                output = self._forward_output(rest, ReadOutput("", 0, ""), launch.secrets, on_line)
                 sandbox.ended.add_done_callback(lambda _: output.close())
         return end, complete_lines(bytes(data), CALL_OUTPUT_LIMIT_BYTES)
 
-    def _pass_on_output(
+    def _forward_output(
         self, pipe: int, request: ReadOutput, secrets: tuple[str, ...], on_line: Callable[[str], None]
     ) -> ProgramOutput:
         directory = str(Path(request.log_path).parent) if request.log_path else ""
@@ -327,7 +327,7 @@ class Launcher:
             self._log_helpers.pop(directory).close()
 
 
-async def _registered(sandbox: Sandbox, registration: Awaitable[None]) -> Sandbox:
+async def _await_registration(sandbox: Sandbox, registration: Awaitable[None]) -> Sandbox:
     """Await the registration of a sandbox, and kill the sandbox if it fails."""
     try:
         await registration
@@ -344,7 +344,7 @@ def _kill_spare(spare: asyncio.Task[Sandbox]) -> None:
         spare.result().kill()
 
 
-def _request(launch: Launch) -> StartProgram:
+def _request(launch: LaunchSpec) -> StartProgram:
     """Return the request to start a program. Raises LaunchFailed if it is too large for one packet."""
     request = StartProgram(
         sandbox=0,

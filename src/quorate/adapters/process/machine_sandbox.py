@@ -35,9 +35,9 @@ from quorate.files.control_groups import (
     processes_in,
 )
 
-FIRST_CHECK_S: Final = 0.001
-"""Initial interval for polling whether killed processes have exited. It doubles up to `LAST_CHECK_S`."""
-LAST_CHECK_S: Final = 0.1
+MIN_POLL_S: Final = 0.001
+"""Initial interval for polling whether killed processes have exited. It doubles up to `MAX_POLL_S`."""
+MAX_POLL_S: Final = 0.1
 
 
 class MachineSandbox(Sandbox):
@@ -50,7 +50,7 @@ class MachineSandbox(Sandbox):
         self.directory = directory
         """The sandbox's cgroup directory."""
         self._guard_input = guard_input
-        self._pause_s = FIRST_CHECK_S
+        self._pause_s = MIN_POLL_S
         # cgroup.events signals changes with EPOLLPRI, which asyncio cannot wait for.
         self._changes = select.epoll()
         self._changes.register(self._events, select.EPOLLPRI)
@@ -114,7 +114,7 @@ class MachineSandbox(Sandbox):
         loop.remove_reader(self._handle)
         if not destroy_cgroup(self.directory):
             loop.call_later(self._pause_s, self._end)
-            self._pause_s = min(2 * self._pause_s, LAST_CHECK_S)
+            self._pause_s = min(2 * self._pause_s, MAX_POLL_S)
             return
         loop.remove_reader(self._changes.fileno())
         self._changes.close()
@@ -125,7 +125,7 @@ class MachineSandbox(Sandbox):
     def close(self) -> None:
         deadline_s = time.monotonic() + EXIT_TIMEOUT_S
         while self.running and not destroy_cgroup(self.directory) and time.monotonic() < deadline_s:
-            time.sleep(FIRST_CHECK_S)
+            time.sleep(MIN_POLL_S)
         super().close()
 
 

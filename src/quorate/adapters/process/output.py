@@ -27,7 +27,7 @@ MAX_BYTES: Final = 200_000
 LINE_LIMIT_BYTES: Final = 2000
 
 
-class Output:
+class OutputWriter:
     """Writes the output of a program to its file or to the pipe for the cluster log.
 
     If the file cannot be written, the error is reported once through the pipe, and all further output is dropped.
@@ -52,7 +52,7 @@ class Output:
         self._line = b""
         self._half_bytes = max(limit_bytes // 2, 1)
         self._pipe = pipe
-        self._account = account if account is not None and account.user != 0 and os.geteuid() == 0 else None
+        self._account = account if account is not None and account.uid != 0 and os.geteuid() == 0 else None
         """The user to open files as. None means root, which follows symlinks only in root-controlled directories."""
         self._now = now
         self._file = -1

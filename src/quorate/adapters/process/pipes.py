@@ -64,7 +64,7 @@ class PipeReader:
             self.ended.set_result(None)
 
 
-class Lines:
+class LineBuffer:
     """Splits a byte stream into lines for a callback. Overlong lines are cut."""
 
     def __init__(self, on_line: Callable[[str], None]) -> None:

@@ -11,7 +11,7 @@ import os
 import select
 from collections.abc import Callable
 
-from quorate.adapters.process.pipes import Lines, PipeReader
+from quorate.adapters.process.pipes import LineBuffer, PipeReader
 from quorate.adapters.process.process_helper import Helper
 from quorate.adapters.process.requests import ReadOutput, secrets_file
 
@@ -25,7 +25,7 @@ class ProgramOutput:
         self._pipe = pipe
         self._request = request
         self._secrets = secrets
-        self._lines = Lines(on_line)
+        self._lines = LineBuffer(on_line)
         self._log: PipeReader | None = None
         self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         """Done when the whole output has reached its log, or after `close`."""

@@ -33,51 +33,53 @@ _CHANGED_SIGNALS: Final = (signal.SIGCHLD, signal.SIGINT, signal.SIGPIPE, signal
 
 
 @dataclass(frozen=True, slots=True)
-class Entrance:
+class SandboxNamespaces:
     """Enters the namespaces of one resource host's sandboxes."""
 
-    kinds: int
+    flags: int
     """The CLONE_NEW* flags of each sandbox."""
-    own: int
+    own_pid_namespace: int
     """A descriptor of this process's own PID namespace."""
 
-    def act_inside(
-        self, init_process: int, act: Callable[[], object], report: Callable[[OSError], object] = lambda _: None
+    def run_inside(
+        self, init_process: int, action: Callable[[], object], report: Callable[[OSError], object] = lambda _: None
     ) -> None:
-        """Fork a process that runs `act` in the sandbox with the pidfd `init_process`, and then exits.
+        """Fork a process that runs `action` in the sandbox with the pidfd `init_process`, and then exits.
 
         Raises OSError. The child passes its errors to `report`.
         """
-        if self.kinds & kernel.CLONE_NEWUSER:
+        if self.flags & kernel.CLONE_NEWUSER:
             # A user namespace cannot be left again, so an intermediate child enters it.
             if os.fork() == 0:
-                _finish(lambda: self._act_in_child(init_process, act, report), report)
+                _run_and_exit(lambda: self._act_in_child(init_process, action, report), report)
             return
         kernel.enter_namespace(init_process, kernel.CLONE_NEWPID)  # affects only future children
         try:
             if os.fork() == 0:
-                _finish(lambda: self._enter_mounts(init_process, act), report)
+                _run_and_exit(lambda: self._enter_mounts(init_process, action), report)
         finally:
-            kernel.enter_namespace(self.own, kernel.CLONE_NEWPID)
+            kernel.enter_namespace(self.own_pid_namespace, kernel.CLONE_NEWPID)
 
-    def _enter_mounts(self, init_process: int, act: Callable[[], object]) -> None:
-        if self.kinds & kernel.CLONE_NEWNS:
+    def _enter_mounts(self, init_process: int, action: Callable[[], object]) -> None:
+        if self.flags & kernel.CLONE_NEWNS:
             kernel.enter_namespace(init_process, kernel.CLONE_NEWNS)
-        act()
+        action()
 
-    def _act_in_child(self, init_process: int, act: Callable[[], object], report: Callable[[OSError], object]) -> None:
-        kernel.enter_namespace(init_process, self.kinds)
+    def _act_in_child(
+        self, init_process: int, action: Callable[[], object], report: Callable[[OSError], object]
+    ) -> None:
+        kernel.enter_namespace(init_process, self.flags)
         if os.fork() == 0:
-            _finish(act, report)
+            _run_and_exit(action, report)
         with contextlib.suppress(ChildProcessError):  # SIGCHLD is ignored, so this call only waits
             os.wait()
 
 
-def _finish(act: Callable[[], object], report: Callable[[OSError], object]) -> NoReturn:
-    """Call `act` in a forked child, and exit."""
+def _run_and_exit(action: Callable[[], object], report: Callable[[OSError], object]) -> NoReturn:
+    """Call `action` in a forked child, and exit."""
     gc.disable()  # avoid copy-on-write of memory shared with the helper
     try:
-        act()
+        action()
     except OSError as problem:
         report(problem)
     finally:
@@ -85,7 +87,7 @@ def _finish(act: Callable[[], object], report: Callable[[OSError], object]) -> N
 
 
 def start_program(
-    request: StartProgram, entrance: Entrance, init_process: int, wake: int, report: int, output: int
+    request: StartProgram, namespaces: SandboxNamespaces, init_process: int, wake: int, report: int, output: int
 ) -> None:
     """Start a program in the sandbox with the pidfd `init_process`. Raises OSError.
 
@@ -95,13 +97,15 @@ def start_program(
 
     def fork_program() -> None:
         if os.fork() == 0:
-            _become(request, wake, report, output)
+            _exec_program(request, wake, report, output)
 
-    entrance.act_inside(init_process, fork_program, lambda problem: os.write(report, f"0\nsandbox: {problem}".encode()))
+    namespaces.run_inside(
+        init_process, fork_program, lambda problem: os.write(report, f"0\nsandbox: {problem}".encode())
+    )
 
 
 def start_program_on_machine(
-    request: StartProgram, entrance: Entrance, guard: int, status: int, report: int, output: int
+    request: StartProgram, namespaces: SandboxNamespaces, guard: int, status: int, report: int, output: int
 ) -> None:
     """Start a program in the machine sandbox with the pidfd `guard`. Raises OSError.
 
@@ -110,18 +114,18 @@ def start_program_on_machine(
     """
 
     def fork_and_wait() -> None:
-        if entrance.kinds & kernel.CLONE_NEWNS:
+        if namespaces.flags & kernel.CLONE_NEWNS:
             kernel.enter_namespace(guard, kernel.CLONE_NEWNS)
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         pid = os.fork()
         if pid == 0:
-            _become(request, None, report, output)
+            _exec_program(request, None, report, output)
         _close_all_but(status)
         with contextlib.suppress(OSError):  # the sandbox is gone, so nobody reads the status
             os.write(status, f"{pid} {os.waitpid(pid, 0)[1]}\n".encode())
 
     if os.fork() == 0:
-        _finish(fork_and_wait, lambda problem: os.write(report, f"0\nsandbox: {problem}".encode()))
+        _run_and_exit(fork_and_wait, lambda problem: os.write(report, f"0\nsandbox: {problem}".encode()))
 
 
 def start_program_below_subreaper(
@@ -140,17 +144,17 @@ def start_program_below_subreaper(
         if subreaper.has_sandbox_exited():
             raise OSError("it has ended")
         if os.fork() == 0:
-            _become(request, None, report, output, dies_with=own)
+            _exec_program(request, None, report, output, dies_with=own)
         subreaper.execute()
 
     if os.fork() == 0:
-        _finish(fork_and_reap, lambda problem: os.write(report, f"0\nsandbox: {problem}".encode()))
+        _run_and_exit(fork_and_reap, lambda problem: os.write(report, f"0\nsandbox: {problem}".encode()))
 
 
 def _die_with(parent: int) -> None:
     """Let the kernel kill this process when this parent exits. Do nothing for 0."""
     if parent:
-        kernel.die_with_parent(signal.SIGKILL)
+        kernel.set_parent_death_signal(signal.SIGKILL)
         if os.getppid() != parent:
             raise OSError("it has ended")
 
@@ -163,32 +167,32 @@ def _close_all_but(*kept: int) -> None:
         first = descriptor + 1
 
 
-def send_signals(request: SendSignals, entrance: Entrance, init_process: int) -> None:
+def send_signals(request: SendSignals, namespaces: SandboxNamespaces, init_process: int) -> None:
     """Signal processes in the sandbox with the pidfd `init_process`. Raises OSError."""
 
     def kill() -> None:
         for number in request.signals:
             os.kill(request.target, number)  # noqa: TID251 - inside the sandbox
 
-    entrance.act_inside(init_process, kill)
+    namespaces.run_inside(init_process, kill)
 
 
-def _become(request: StartProgram, wake: int | None, report: int, output: int, dies_with: int = 0) -> NoReturn:
+def _exec_program(request: StartProgram, wake: int | None, report: int, output: int, dies_with: int = 0) -> NoReturn:
     """Set up this process and exec the program. If a step fails, report the step and the reason."""
     step = ""
 
-    def do_step(name: str, act: Callable[[], object]) -> None:
+    def do_step(name: str, action: Callable[[], object]) -> None:
         nonlocal step
         step = name
-        act()
+        action()
 
     try:
         os.setsid()
         os.write(report, f"{os.getpid()}\n".encode())
         for number in _CHANGED_SIGNALS:
             signal.signal(number, signal.SIG_DFL)
-        nothing = os.open("/dev/null", os.O_RDONLY)
-        os.dup2(nothing, 0)
+        devnull = os.open("/dev/null", os.O_RDONLY)
+        os.dup2(devnull, 0)
         os.dup2(output, 1)
         os.dup2(output, 2)
         _close_all_but(report, *([] if wake is None else [wake]))  # these two are close-on-exec
@@ -204,15 +208,15 @@ def _become(request: StartProgram, wake: int | None, report: int, output: int, d
             do_step("network namespace", lambda: kernel.unshare(kernel.CLONE_NEWNET))
         if request.user:
             step = f"user {request.user}"
-            account = Account.of(request.user)
+            account = Account.lookup(request.user)
             environment.setdefault("HOME", account.home)
             environment.setdefault("USER", account.name)
             if request.socket:
                 with contextlib.suppress(OSError):  # most programs do not need the socket
-                    os.chown(request.socket, account.user, -1)
+                    os.chown(request.socket, account.uid, -1)
             account.become()
         if not request.allow_new_privileges:
-            do_step("no new privileges", kernel.forbid_new_privileges)
+            do_step("no new privileges", kernel.set_no_new_privs)
         do_step("sandbox", lambda: _die_with(dies_with))
         os.umask(0o022)
         do_step(f"working directory {request.working_folder}", lambda: os.chdir(request.working_folder))

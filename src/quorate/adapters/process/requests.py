@@ -14,10 +14,10 @@ from typing import Final
 
 SIZE_LIMIT_BYTES: Final = 150_000
 """Maximum request size. It must fit in one packet, and a Unix socket's default send buffer is about 200 KB."""
-FILES_LIMIT: Final = 3
+MAX_DESCRIPTORS: Final = 3
 """Maximum number of file descriptors per request."""
 
-GROUP_VARIABLE: Final = "QUORATE_HELPER_GROUP"
+CGROUP_VARIABLE: Final = "QUORATE_HELPER_GROUP"
 """The environment variable with the `cgroup.procs` file that a helper joins, if the host itself has limits."""
 
 

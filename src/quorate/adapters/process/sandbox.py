@@ -15,7 +15,7 @@ from dataclasses import replace
 from typing import Final, TypeVar
 
 from quorate.adapters.process.first_process import EMPTY, READY
-from quorate.adapters.process.pipes import Lines, PipeReader, read_until
+from quorate.adapters.process.pipes import LineBuffer, PipeReader, read_until
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.adapters.process.process_helper import Helper, wait_for_exit
 from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, SendSignals, StartProgram
@@ -43,7 +43,7 @@ class Sandbox:
         self._helper = helper
         self._wake = wake
         self._handle = os.pidfd_open(pid)
-        self._status = PipeReader(status, Lines(self._read_status).feed)
+        self._status = PipeReader(status, LineBuffer(self._read_status).feed)
         self._starting = 0
         self._programs: dict[int, asyncio.Future[int | None]] = {}
         """Exit code futures of the running programs, by their PID in the sandbox."""
@@ -96,17 +96,17 @@ class Sandbox:
         self._starting += 1
         request, output = replace(program, sandbox=self.pid), os.dup(output)
         try:
-            said = b""
-            while not said:  # the helper exited before it started the program
+            reply = b""
+            while not reply:  # the helper exited before it started the program
                 if not self.running:
                     raise LaunchFailed("the program was killed before it had started")
                 report, report_end = os.pipe()
                 try:
                     self._helper.send(request, (os.dup(self._wake), report_end, os.dup(output)))
-                    said = await read_until(report, b"")
+                    reply = await read_until(report, b"")
                 finally:
                     os.close(report)
-            pid, _, refusal = said.decode(errors="replace").partition("\n")
+            pid, _, refusal = reply.decode(errors="replace").partition("\n")
             if refusal:
                 raise LaunchFailed(" ".join(refusal.splitlines()))
             ended: asyncio.Future[int | None] = asyncio.get_running_loop().create_future()
@@ -207,8 +207,8 @@ async def _open(helper: Helper, request: OpenSandbox, factory: Callable[[Helper,
         wake_end, wake = os.pipe()
         status, status_end = os.pipe()
         helper.send(request, (wake_end, status_end))
-        said = (await read_until(status, f"{READY}\n".encode())).decode(errors="replace")
-        pid, _, result = said.partition("\n")
+        reply = (await read_until(status, f"{READY}\n".encode())).decode(errors="replace")
+        pid, _, result = reply.partition("\n")
         if result == f"{READY}\n":
             return factory(helper, int(pid), wake, status)
         os.close(wake)
@@ -216,5 +216,5 @@ async def _open(helper: Helper, request: OpenSandbox, factory: Callable[[Helper,
         if int(pid or 0):
             with contextlib.suppress(ChildProcessError):
                 os.waitpid(int(pid), 0)  # noqa: ASYNC222 - it has already closed its output, and ends at once
-        if said:  # otherwise the helper has exited, and the next one gets the request
+        if reply:  # otherwise the helper has exited, and the next one gets the request
             raise LaunchFailed(" ".join(result.splitlines()) or "the init process of the sandbox has exited")

@@ -31,10 +31,10 @@ from quorate.ports.quorum_storage import Claim, ClaimRefused, Evidence, Progress
 
 MOUNT_TIMEOUT_S: Final = 60.0
 """Mount timeout in seconds. It allows for a journal replay after the holder lost power."""
-RENEWALS_PER_LIMIT: Final = 4
+RENEWALS_PER_TIMEOUT: Final = 4
 """Number of key renewals per device timeout while a mount is in progress."""
-RENEWALS: Final = 1 << 16
-STARTS: Final = 1 << 12
+RENEWAL_MODULUS: Final = 1 << 16
+START_MODULUS: Final = 1 << 12
 
 
 class ClaimKey(LocalValue):
@@ -51,7 +51,7 @@ class ClaimKey(LocalValue):
     renewal: int
 
     @staticmethod
-    def of(number: int) -> ClaimKey:
+    def from_number(number: int) -> ClaimKey:
         """Decode a reservation key."""
         return ClaimKey(number >> 48, number >> 28 & 0xF_FFFF, number >> 16 & 0xFFF, number & 0xFFFF)
 
@@ -62,7 +62,7 @@ class ClaimKey(LocalValue):
 
     def renewed(self) -> ClaimKey:
         """Return the key with the renewal counter incremented."""
-        return ClaimKey(self.cluster, self.node, self.start, (self.renewal + 1) % RENEWALS)
+        return ClaimKey(self.cluster, self.node, self.start, (self.renewal + 1) % RENEWAL_MODULUS)
 
     def yielded(self) -> ClaimKey:
         """Return the key that marks this claim as released. It is never 0, which would mean *no key*."""
@@ -123,7 +123,7 @@ class BlockDevice:
     def __init__(self, open_disk: Callable[[], Disk], medium: Medium, *, timeout_s: float) -> None:
         """`open_disk` opens the device for each operation. `timeout_s` is the I/O timeout."""
         self._open_disk = open_disk
-        self._renewal_s = timeout_s / RENEWALS_PER_LIMIT
+        self._renewal_s = timeout_s / RENEWALS_PER_TIMEOUT
         self.medium = medium
         self.worker = Worker("quorum storage", timeout_s)
 
@@ -137,14 +137,14 @@ class BlockDevice:
         Raises StorageLost, also if something else on this node uses the device, because the node could not take over.
         """
 
-        def look() -> ClaimKey | None:
+        def probe() -> ClaimKey | None:
             if not self.medium.descriptors:
                 self.medium.require_unused()
                 with self._reservations() as reservations:
                     reservations.enable_paths()
             return self._read_reservation()
 
-        seen = await self.worker.run(look)
+        seen = await self.worker.run(probe)
         if seen is None or not seen.node:
             return Evidence(None, yielded=seen is not None, locked=False)
         return Evidence(_claim_of(seen), yielded=False, locked=False)
@@ -156,7 +156,9 @@ class BlockDevice:
 
         Raises ClaimRefused and StorageLost.
         """
-        first_key = ClaimKey(cluster_tag(cluster), node, secrets.randbelow(STARTS), secrets.randbelow(RENEWALS))
+        first_key = ClaimKey(
+            cluster_tag(cluster), node, secrets.randbelow(START_MODULUS), secrets.randbelow(RENEWAL_MODULUS)
+        )
         seen = await self.worker.run(self._read_reservation)
         if seen is not None and seen.cluster != first_key.cluster:
             raise ClaimRefused(error("quorum_disk_reserved", key=f"{seen.number:#x}"))
@@ -170,7 +172,7 @@ class BlockDevice:
             claim = await self.worker.run(lambda: self._write_claim(key, cluster, newest, known=known))
         except BaseException:
             # A device that had no reservation may be the wrong one, and is left without a reservation.
-            await self.worker.clean_up(lambda: self.release_control(first_key, for_good=seen is None))
+            await self.worker.clean_up(lambda: self.release_control(first_key, permanently=seen is None))
             raise
         return DeviceControl(self, key, claim, directory)
 
@@ -197,7 +199,7 @@ class BlockDevice:
         """Return the key that holds the reservation."""
         with self._reservations() as reservations:
             key = reservations.reservation().key
-        return ClaimKey.of(key) if key else None
+        return ClaimKey.from_number(key) if key else None
 
     def _take_reservation(self, key: ClaimKey, previous: ClaimKey | None) -> None:
         try:
@@ -211,7 +213,7 @@ class BlockDevice:
         with concurrent.futures.ThreadPoolExecutor(1) as pool:  # noqa: TID251 - this is the thread of the storage
             mounting = pool.submit(self.medium.attach)
             while not concurrent.futures.wait([mounting], self._renewal_s).done:
-                self.renewal(key)
+                self.renew_key(key)
                 key = key.renewed()
         try:
             return key, mounting.result()
@@ -219,7 +221,7 @@ class BlockDevice:
             raise ClaimRefused(error("quorum_disk_not_mounted", problem=problem)) from problem
 
     def _write_claim(self, key: ClaimKey, cluster: str, newest: Progress, *, known: bool) -> Claim:
-        read = _record(self.medium.read_progress())
+        read = _parse_record(self.medium.read_progress())
         if read is not None and read[0].cluster != cluster:
             raise ClaimRefused(error("quorum_storage_foreign", cluster=read[0].cluster))
         if read is None and known:
@@ -231,12 +233,12 @@ class BlockDevice:
         self.medium.write_progress(claim_block.encode(claim, yielded=False))
         return claim
 
-    def renewal(self, key: ClaimKey) -> None:
+    def renew_key(self, key: ClaimKey) -> None:
         """Register the next key. Raises Conflict if another node has preempted the current one."""
         with self._reservations() as reservations:
             reservations.renew(key.number, key.renewed().number)
 
-    def release_control(self, key: ClaimKey, *, for_good: bool) -> None:
+    def release_control(self, key: ClaimKey, *, permanently: bool) -> None:
         """Unmount. If this claim still holds the reservation, let other nodes take it immediately.
 
         The current key is read from the device, because a renewal may have arrived after its timeout.
@@ -250,8 +252,8 @@ class BlockDevice:
         self.medium.detach(may_write=True)
         self.medium.require_unused()
         with self._reservations() as reservations:
-            if for_good:
-                reservations.give_up(held.number)
+            if permanently:
+                reservations.release(held.number)
             else:
                 reservations.renew(held.number, held.yielded().number)
 
@@ -276,7 +278,7 @@ class DeviceControl:
         claim = Claim(self.claim.cluster, self.claim.node, self.claim.start, key.renewal, last_progress)
 
         def work() -> None:
-            self._device.renewal(self._key)
+            self._device.renew_key(self._key)
             if last_progress != self.claim.progress:
                 self._device.medium.write_progress(claim_block.encode(claim, yielded=False))
 
@@ -290,24 +292,24 @@ class DeviceControl:
     async def has_member(self, name: str) -> bool:
         """Return True if the etcd member's directory exists. Raises StorageLost if the mount is gone."""
 
-        def look() -> bool:
+        def probe() -> bool:
             if (Path(self.data_dir) / name).is_dir():
                 return True
             if not self._device.medium.read_progress():
                 raise StorageLost("the file system of the quorum storage is not mounted any more")
             return False
 
-        return await self._device.worker.run(look)
+        return await self._device.worker.run(probe)
 
     async def give_up(self, *, for_good: bool = False) -> None:
         """Unmount, and let other nodes take the reservation. With `for_good`, remove the reservation."""
         if not self._given_up:  # otherwise, the mount may belong to the next claim
             self._lost = self._given_up = True
             self.descriptors = ()
-            await self._device.worker.clean_up(lambda: self._device.release_control(self._key, for_good=for_good))
+            await self._device.worker.clean_up(lambda: self._device.release_control(self._key, permanently=for_good))
 
 
-def _record(block: bytes) -> tuple[Claim, bool] | None:
+def _parse_record(block: bytes) -> tuple[Claim, bool] | None:
     """Parse a progress record. Return None if there is none. Raises ClaimRefused if it is corrupt."""
     try:
         return claim_block.decode(block)

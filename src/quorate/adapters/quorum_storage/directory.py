@@ -103,7 +103,7 @@ class Directory:
             return (error("quorum_storage_not_writable", where=where, path=where, problem=problem),)
         second = os.open(trial, os.O_RDWR | os.O_CLOEXEC)
         try:
-            if not take_lock(first) or take_lock(second):
+            if not try_lock(first) or try_lock(second):
                 return (error("quorum_storage_lock_fails", where=where, path=where),)
         finally:
             os.close(first)
@@ -142,7 +142,7 @@ class Directory:
     def _claim_with_lock(
         self, lock: int, wanted: Claim, unchanged_claim: Claim | None, newest: Progress, *, known: bool
     ) -> Claim:
-        if not take_lock(lock):
+        if not try_lock(lock):
             raise ClaimRefused(self._held_problem())
         read = self.read_claim()
         previous, yielded = read if read is not None else (None, True)
@@ -230,7 +230,7 @@ class DirectoryControl:
         """Return True if the etcd member's directory exists. Raises StorageLost if this node's claim is gone."""
         storage, claim = self._storage, self.claim
 
-        def look() -> bool:
+        def probe() -> bool:
             if (storage.path / "member" / name).is_dir():
                 return True
             read = storage.read_claim()
@@ -240,7 +240,7 @@ class DirectoryControl:
                 )
             return False
 
-        return await storage.worker.run(look)
+        return await storage.worker.run(probe)
 
     async def give_up(self, *, for_good: bool = False) -> None:  # noqa: ARG002 - a folder needs no protection
         """Mark the claim as yielded, if the storage is writable, and release the lock."""
@@ -269,7 +269,7 @@ class DirectoryControl:
             raise
 
 
-def take_lock(descriptor: int) -> bool:
+def try_lock(descriptor: int) -> bool:
     """Try to take an OFD write lock on the whole file. Return True on success."""
     try:
         fcntl.fcntl(descriptor, fcntl.F_OFD_SETLK, _FLOCK.pack(fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0))

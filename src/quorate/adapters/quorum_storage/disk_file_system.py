@@ -51,7 +51,7 @@ class DiskFileSystem:
         kind = self._kind()
         if kind not in file_systems.CAN_BE_SHUT_DOWN:
             raise OSError(f"{self._device} has {kind or 'no file system'}, but needs ext4 or XFS")
-        self.descriptors = (file_systems.mount_without_point(self._device, kind),)
+        self.descriptors = (file_systems.mount_detached(self._device, kind),)
         return str(self._root())
 
     def detach(self, *, may_write: bool) -> None:

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, Literal, TypeVar
 from urllib.parse import urlsplit
 
-from quorate.adapters.quorum_storage.object_opening import Opened, open_store
+from quorate.adapters.quorum_storage.object_opening import ObjectStoreClient, open_object_store
 from quorate.adapters.quorum_storage.witness_credentials import Credentials
 from quorate.model.base import LocalValue
 from quorate.model.quorum.light_address import AzureAddress, S3Address
@@ -31,11 +31,11 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class BucketLost(Exception):
+class BucketUnavailable(Exception):
     """Raised if the object store did not respond, or the outcome of the request is unknown."""
 
 
-class BucketDenied(BucketLost):
+class BucketDenied(BucketUnavailable):
     """Raised if the object store denies access. Nothing was executed."""
 
 
@@ -58,7 +58,7 @@ _DENIED: Final = {"PermissionDeniedError", "UnauthenticatedError"}
 class Bucket:
     """The objects under one prefix in a bucket.
 
-    Each method times out after `timeout_s`, and raises BucketLost or BucketDenied.
+    Each method times out after `timeout_s`, and raises BucketUnavailable or BucketDenied.
     """
 
     def __init__(
@@ -73,7 +73,7 @@ class Bucket:
         self._address = address
         self._credentials = credentials
         self._timeout_s = timeout_s
-        self._opened: Opened | None = None
+        self._opened: ObjectStoreClient | None = None
         self._pool = Pool(max_requests)
 
     def key(self, name: str) -> str:
@@ -98,34 +98,34 @@ class Bucket:
         """Remove the object. Do nothing if it does not exist."""
         await self._run(lambda opened: self._remove(opened, name))
 
-    async def _run(self, request: Callable[[Opened], T]) -> T:
+    async def _run(self, request: Callable[[ObjectStoreClient], T]) -> T:
         """Run a request in a thread, and wait at most `timeout_s`. obstore's own timeout aborts a slower one."""
         try:
             async with asyncio.timeout(self._timeout_s):
                 with belonging_to(self._pool):
                     return await in_thread(self._execute, request)
         except TimeoutError as problem:
-            raise BucketLost(f"{self._bucket_text} has not responded for {self._timeout_s:g} s") from problem
+            raise BucketUnavailable(f"{self._bucket_text} has not responded for {self._timeout_s:g} s") from problem
 
     # The methods below run in a thread.
 
-    def _execute(self, request: Callable[[Opened], T]) -> T:
+    def _execute(self, request: Callable[[ObjectStoreClient], T]) -> T:
         try:
             if self._opened is None:
-                self._opened = open_store(self._address, self._credentials(), self._timeout_s)
+                self._opened = open_object_store(self._address, self._credentials(), self._timeout_s)
             return request(self._opened)
-        except BucketLost:
+        except BucketUnavailable:
             raise
         except Exception as problem:
             description = f"{self._bucket_text}: {_describe_error(problem)}"
             if _ROLE_ADDRESS.search(description):
                 description = f"no credentials are configured, and this machine has no cloud role: {description}"
             elif type(problem).__name__ not in _DENIED:
-                raise BucketLost(description) from problem
+                raise BucketUnavailable(description) from problem
             self._opened = None
             raise BucketDenied(description) from problem
 
-    def _get(self, opened: Opened, name: str) -> StoredObject | None:
+    def _get(self, opened: ObjectStoreClient, name: str) -> StoredObject | None:
         import obstore
 
         try:
@@ -136,14 +136,14 @@ class Bucket:
             next(iter(obstore.list(opened.store, self._address.prefix or None, offset=self.key(name))), None)
             return None
         if not (etag := found.meta["e_tag"]):
-            raise BucketLost(f"{self._bucket_text}: object {name} has no ETag")
+            raise BucketUnavailable(f"{self._bucket_text}: object {name} has no ETag")
         if found.meta["size"] > MAX_RECORD_BYTES:
-            raise BucketLost(
+            raise BucketUnavailable(
                 f"{self._bucket_text}: object {name} is larger than {MAX_RECORD_BYTES} bytes, so no node wrote it"
             )
         return StoredObject(bytes(found.bytes()), etag)
 
-    def _put(self, opened: Opened, name: str, content: bytes, replaces: str | None) -> str | None:
+    def _put(self, opened: ObjectStoreClient, name: str, content: bytes, replaces: str | None) -> str | None:
         import obstore
         from obstore.exceptions import AlreadyExistsError, PreconditionError
 
@@ -154,7 +154,7 @@ class Bucket:
             return None
         return done["e_tag"] or ""
 
-    def _remove(self, opened: Opened, name: str) -> None:
+    def _remove(self, opened: ObjectStoreClient, name: str) -> None:
         import obstore
 
         if opened.sas_token:
@@ -163,7 +163,7 @@ class Bucket:
         with contextlib.suppress(FileNotFoundError):
             obstore.delete(opened.store, self.key(name))
 
-    def _remove_by_signature(self, opened: Opened, name: str) -> None:
+    def _remove_by_signature(self, opened: ObjectStoreClient, name: str) -> None:
         """Delete a blob with a SAS token.
 
         obstore would send a batch delete to the whole account, but the token is valid for only one container.
@@ -182,7 +182,7 @@ class Bucket:
         if status in {401, 403}:
             raise BucketDenied(f"{self._bucket_text}: object {name} cannot be deleted: status {status}")
         if status >= 300 and status != 404:
-            raise BucketLost(f"{self._bucket_text}: object {name} cannot be deleted: status {status}")
+            raise BucketUnavailable(f"{self._bucket_text}: object {name} cannot be deleted: status {status}")
 
     @property
     def _bucket_text(self) -> str:

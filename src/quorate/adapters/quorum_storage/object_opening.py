@@ -32,7 +32,7 @@ _NO_RETRIES: Final[RetryConfig] = {"max_retries": 0}
 
 
 @dataclass(frozen=True, slots=True, repr=False)
-class Opened:
+class ObjectStoreClient:
     """An object store client, plus the SAS token and TLS context for requests that bypass obstore."""
 
     store: S3Store | AzureStore
@@ -40,7 +40,9 @@ class Opened:
     context: ssl.SSLContext | None
 
 
-def open_store(address: S3Address | AzureAddress, credentials: Credentials, timeout_s: float) -> Opened:
+def open_object_store(
+    address: S3Address | AzureAddress, credentials: Credentials, timeout_s: float
+) -> ObjectStoreClient:
     """Import obstore and create a client, without sending a request. Raises obstore's errors.
 
     `timeout_s` is the timeout for each request.
@@ -57,9 +59,9 @@ def open_store(address: S3Address | AzureAddress, credentials: Credentials, time
     sas_token = credentials.sas_token.lstrip("?")
     match address:
         case S3Address():
-            return Opened(_s3(address, credentials, client), "", context)
+            return ObjectStoreClient(_s3(address, credentials, client), "", context)
         case AzureAddress():
-            return Opened(_azure(address, credentials.account_key, sas_token, client), sas_token, context)
+            return ObjectStoreClient(_azure(address, credentials.account_key, sas_token, client), sas_token, context)
 
 
 def _s3(address: S3Address, credentials: Credentials, client: ClientConfig) -> S3Store:

@@ -16,17 +16,17 @@ import asyncio
 import secrets
 from typing import Final
 
-from quorate.adapters.quorum_storage.object_bucket import Bucket, BucketDenied, BucketLost, StoredObject
+from quorate.adapters.quorum_storage.object_bucket import Bucket, BucketDenied, BucketUnavailable, StoredObject
 from quorate.model.base import Damaged, decode, encode
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.light_witness import LightRecord
 from quorate.ports.light_witness import WitnessLost
 
-SIMULTANEOUS_WRITERS: Final = 5
+CONCURRENT_WRITERS: Final = 5
 """Number of concurrent writers with which `check` tests the object store."""
 
 
-class Objects:
+class ObjectWitness:
     """Implements `LightWitness` in an object store."""
 
     def __init__(self, bucket: Bucket, cluster: str, *, timeout_s: float) -> None:
@@ -43,15 +43,15 @@ class Objects:
         trial = f"quorate-trial-{secrets.token_hex(8)}"
         problems: list[Problem] = []
         try:
-            if failed := await self._try(trial):
+            if failed := await self._test_conditional_writes(trial):
                 problems.append(error("witness_store_unfit", where="witness", test=failed))
         except BucketDenied as denied:
             problems.append(error("witness_store_denied", where="witness", problem=denied))
-        except BucketLost as lost:
+        except BucketUnavailable as lost:
             problems.append(error("witness_store_unusable", where="witness", problem=lost))
         try:
             await self._bucket.remove(trial)
-        except BucketLost as lost:
+        except BucketUnavailable as lost:
             # If the store could not be reached, no test object can be left, and the first problem says more.
             if not any(p.code == "witness_store_unusable" for p in problems):
                 left = self._bucket.key(trial)
@@ -63,7 +63,7 @@ class Objects:
         try:
             found = await self._bucket.get(self._name)
             return self._record(found)
-        except (BucketLost, Damaged) as lost:
+        except (BucketUnavailable, Damaged) as lost:
             raise WitnessLost(str(lost)) from lost
 
     async def swap(self, expected: LightRecord | None, wanted: LightRecord) -> bool:
@@ -76,7 +76,7 @@ class Objects:
                 return await self._write(found, wanted)
         except TimeoutError as problem:
             raise WitnessLost(f"the witness has not responded for {self._timeout_s:g} s") from problem
-        except (BucketLost, Damaged) as lost:
+        except (BucketUnavailable, Damaged) as lost:
             raise WitnessLost(str(lost)) from lost
 
     async def _write(self, found: StoredObject | None, wanted: LightRecord) -> bool:
@@ -85,7 +85,7 @@ class Objects:
             etag = await self._bucket.put(self._name, content, replaces=found.etag if found is not None else None)
         except BucketDenied:
             raise
-        except BucketLost:
+        except BucketUnavailable:
             if await self._is_stored(wanted):
                 return True
             raise  # the request may still be executed later
@@ -99,8 +99,8 @@ class Objects:
 
     # Testing conditional writes
 
-    async def _try(self, trial: str) -> str:
-        """Return a description of the first failing conditional-write test, or "". Raises BucketLost."""
+    async def _test_conditional_writes(self, trial: str) -> str:
+        """Return a description of the first failing conditional-write test, or "". Raises BucketUnavailable."""
         if await self._bucket.get(trial) is not None:
             return "read an object that does not exist"
         first = await self._bucket.put(trial, b"first", replaces=None)
@@ -113,7 +113,7 @@ class Objects:
             return "replace an object that has not changed (If-Match)"
         if await self._bucket.put(trial, b"fourth", replaces=first) is not None:
             return "replace an object only if it has not changed (If-Match)"
-        contents = [b"writer %d" % number for number in range(SIMULTANEOUS_WRITERS)]
+        contents = [b"writer %d" % number for number in range(CONCURRENT_WRITERS)]
         puts = (self._bucket.put(trial, content, replaces=replaced) for content in contents)
         # Wait for all writers, even if one fails, so that no writer writes after the test object was removed.
         results = await asyncio.gather(*puts, return_exceptions=True)
@@ -121,7 +121,7 @@ class Objects:
         winners = [content for content, etag in zip(contents, etags, strict=True) if etag is not None]
         found = await self._bucket.get(trial)
         if len(winners) != 1:
-            return f"let 1 of {SIMULTANEOUS_WRITERS} simultaneous writers succeed, and not {len(winners)}"
+            return f"let 1 of {CONCURRENT_WRITERS} simultaneous writers succeed, and not {len(winners)}"
         if found is None or found.content != winners[0]:
             return "read what was written last"
         return ""

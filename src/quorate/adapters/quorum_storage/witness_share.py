@@ -31,7 +31,7 @@ KEPT_GENERATIONS: Final = 8
 """Number of generations to keep. It exceeds the number of swaps possible while a listing is stale."""
 
 
-class Share:
+class ShareWitness:
     """Implements `LightWitness` on a share."""
 
     def __init__(self, share: Path, cluster: str, *, timeout_s: float) -> None:

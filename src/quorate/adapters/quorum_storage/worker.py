@@ -46,12 +46,12 @@ class Worker:
         """
         task = asyncio.get_running_loop().run_in_executor(self._pool, work)
         if self._hangs():
-            self._leave_behind(task)
+            self._abandon(task)
             return
         with contextlib.suppress(StorageLost):
             await self._result(task)
 
-    def _leave_behind(self, task: asyncio.Future[T]) -> None:
+    def _abandon(self, task: asyncio.Future[T]) -> None:
         self._hangs = lambda: not task.done()
         task.add_done_callback(_ignore_late_error)
 
@@ -60,7 +60,7 @@ class Worker:
         task.add_done_callback(_ignore_late_error)  # the caller can be cancelled
         await asyncio.wait([task], timeout=timeout_s)  # unlike `timeout`, accepts a result that a busy loop sees late
         if not task.done():
-            self._leave_behind(task)
+            self._abandon(task)
             raise StorageLost(f"{self._name} has not responded for {timeout_s:g} s")
         try:
             return task.result()

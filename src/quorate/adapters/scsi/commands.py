@@ -33,7 +33,7 @@ class Status(IntEnum):
     TASK_SET_FULL = 0x28
 
 
-class Writers(IntEnum):
+class ReservationType(IntEnum):
     """The types of reservation that Quorate uses."""
 
     HOLDER = 1
@@ -87,7 +87,7 @@ class Transport(Protocol):
         ...
 
 
-def read_command() -> bytes:
+def read_reservation_command() -> bytes:
     """Return the command that reads the reservation (PERSISTENT RESERVE IN, READ RESERVATION)."""
     return struct.pack(">BB5xHB", _IN, _RESERVATION, RESPONSE_BYTES, 0)
 
@@ -97,13 +97,13 @@ def read_keys_command() -> bytes:
     return struct.pack(">BB5xHB", _IN, _KEYS, RESPONSE_BYTES, 0)
 
 
-def out_command(action: Action, key: int, new_key: int, writers: Writers) -> tuple[bytes, bytes]:
+def out_command(action: Action, key: int, new_key: int, reservation_type: ReservationType) -> tuple[bytes, bytes]:
     """Return the command that changes keys or the reservation (PERSISTENT RESERVE OUT), and its parameters.
 
     `key` is the key of this node. `new_key` is the key to register or to preempt.
     """
     parameters = struct.pack(">QQ8x", key, new_key)
-    return struct.pack(">BBB2xIB", _OUT, action, writers, len(parameters), 0), parameters
+    return struct.pack(">BBB2xIB", _OUT, action, reservation_type, len(parameters), 0), parameters
 
 
 class Reservation(LocalValue):

@@ -64,35 +64,35 @@ def open_disk(disk: str, *, timeout_s: float, exclusive: bool = False) -> Disk:
     status = Path(disk).stat()
     if not stat.S_ISBLK(status.st_mode):
         raise NotReservable(f"{disk} is no block device")
-    description = Path(f"/sys/dev/block/{os.major(status.st_rdev)}:{os.minor(status.st_rdev)}")
-    return _OpenDisk(disk, multipath_paths(disk, description), timeout_s, exclusive=exclusive)
+    sysfs_path = Path(f"/sys/dev/block/{os.major(status.st_rdev)}:{os.minor(status.st_rdev)}")
+    return _OpenDisk(disk, multipath_paths(disk, sysfs_path), timeout_s, exclusive=exclusive)
 
 
-def multipath_paths(disk: str, description: Path) -> list[Path] | None:
+def multipath_paths(disk: str, sysfs_path: Path) -> list[Path] | None:
     """Return the sysfs directories of a multipath disk's paths, or None for a single-path disk.
 
-    `description` is the disk's own sysfs directory. Raises NotReservable.
+    `sysfs_path` is the disk's own sysfs directory. Raises NotReservable.
     """
-    mapping = _mapping(description)
-    if (description / "partition").exists() or mapping.startswith("part"):
+    mapping = _dm_uuid(sysfs_path)
+    if (sysfs_path / "partition").exists() or mapping.startswith("part"):
         raise NotReservable(f"{disk} is a partition, and only a whole disk can be reserved")
     if mapping.startswith("LVM-"):
         raise NotReservable(f"{disk} is a logical volume, and only its volume group can reserve the disks")
     if mapping.startswith("mpath-"):
-        return sorted(description.glob("slaves/*"))
-    if (description / "dm").exists():
+        return sorted(sysfs_path.glob("slaves/*"))
+    if (sysfs_path / "dm").exists():
         raise NotReservable(f"{disk} is encrypted or built on other disks, and cannot be reserved")
-    for holder in description.glob("holders/*"):
-        if _mapping(holder).startswith("mpath-"):
-            whole = f"/dev/disk/by-id/dm-uuid-{_mapping(holder)}"
+    for holder in sysfs_path.glob("holders/*"):
+        if _dm_uuid(holder).startswith("mpath-"):
+            whole = f"/dev/disk/by-id/dm-uuid-{_dm_uuid(holder)}"
             raise NotReservable(f"{disk} is only one path of a multipath disk; use {whole}")
     return None
 
 
-def _mapping(description: Path) -> str:
+def _dm_uuid(sysfs_path: Path) -> str:
     """Return the device-mapper UUID, whose prefix names the creator, or "" for other devices."""
     with contextlib.suppress(FileNotFoundError):
-        return (description / "dm/uuid").read_text().strip()
+        return (sysfs_path / "dm/uuid").read_text().strip()
     return ""
 
 
@@ -128,10 +128,10 @@ class _OnlyPath:
 
 
 class _OneOfPaths:
-    """Implements `DiskPath` for one path of a multipath disk. `description` is its sysfs directory."""
+    """Implements `DiskPath` for one path of a multipath disk. `sysfs_path` is its sysfs directory."""
 
-    def __init__(self, description: Path, timeout_s: float) -> None:
-        self._description = description
+    def __init__(self, sysfs_path: Path, timeout_s: float) -> None:
+        self._sysfs_path = sysfs_path
         self._timeout_s = timeout_s
         self._multipathd = Multipathd(timeout_s)
 
@@ -144,18 +144,18 @@ class _OneOfPaths:
             return device.receive(command, count_bytes)
 
     def disable(self) -> None:
-        self._multipathd.disable(self._description.name)
+        self._multipathd.disable(self._sysfs_path.name)
         deadline_s = time.monotonic() + self._timeout_s
-        while (self._description / "inflight").read_text().split()[1] != "0":
+        while (self._sysfs_path / "inflight").read_text().split()[1] != "0":
             if time.monotonic() >= deadline_s:
-                raise OSError(errno.ETIMEDOUT, f"the path {self._description.name} still writes")
+                raise OSError(errno.ETIMEDOUT, f"the path {self._sysfs_path.name} still writes")
             time.sleep(0.001)
 
     def enable(self) -> None:
-        self._multipathd.enable(self._description.name)
+        self._multipathd.enable(self._sysfs_path.name)
 
     def _open(self) -> SgDevice:
-        name, state = self._description.name, (self._description / "device/state").read_text().strip()
+        name, state = self._sysfs_path.name, (self._sysfs_path / "device/state").read_text().strip()
         if state != "running":  # the kernel would let the command wait until the path is back
             raise OSError(errno.ENOLINK, f"the path {name} is {state}")
         return SgDevice(Path("/dev", name), timeout_s=self._timeout_s)

@@ -25,22 +25,22 @@ _MAX_BYTES: Final = 200
 class Multipathd:
     """Disables and enables paths, by names such as `sdb`. All methods raise OSError."""
 
-    def __init__(self, timeout_s: float, address: str = SOCKET, notes: Path = DISABLED) -> None:
+    def __init__(self, timeout_s: float, address: str = SOCKET, markers: Path = DISABLED) -> None:
         self._timeout_s = timeout_s
         self._address = address
-        self._notes = notes
+        self._markers = markers
 
     def disable(self, path: str) -> None:
         """Stop the kernel from sending further I/O over this path."""
-        self._notes.mkdir(mode=0o700, parents=True, exist_ok=True)
-        (self._notes / path).touch()
+        self._markers.mkdir(mode=0o700, parents=True, exist_ok=True)
+        (self._markers / path).touch()
         self._send_command(f"fail path {path}")
 
     def enable(self, path: str) -> None:
         """Let multipathd use and check this path again. Do nothing unless `disable` was called for it."""
-        if (self._notes / path).exists():
+        if (self._markers / path).exists():
             self._send_command(f"reinstate path {path}")
-            (self._notes / path).unlink(missing_ok=True)
+            (self._markers / path).unlink(missing_ok=True)
 
     def _send_command(self, command: str) -> None:
         """Send a command. Messages in both directions are a length and a NUL-terminated string."""

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.adapters.scsi import commands
-from quorate.adapters.scsi.commands import Action, Reservation, ScsiProblem, ScsiResponse, Transport, Writers
+from quorate.adapters.scsi.commands import Action, Reservation, ReservationType, ScsiProblem, ScsiResponse, Transport
 from quorate.model.shown_text import readable
 
 TRIES: Final = 8
@@ -16,13 +16,13 @@ TRIES: Final = 8
 class Reservations:
     """Reads and changes the reservation of one device over one path. All methods raise OSError and ScsiProblem."""
 
-    def __init__(self, transport: Transport, writers: Writers = Writers.HOLDER) -> None:
+    def __init__(self, transport: Transport, reservation_type: ReservationType = ReservationType.HOLDER) -> None:
         self._transport = transport
-        self._writers = writers
+        self._reservation_type = reservation_type
 
     def reservation(self) -> Reservation:
         """Return the device's current reservation."""
-        command = commands.read_command()
+        command = commands.read_reservation_command()
         response = self._try(lambda: self._transport.receive(command, commands.RESPONSE_BYTES), "read reservation")
         return commands.decode_reservation(response.data)
 
@@ -59,12 +59,12 @@ class Reservations:
         except commands.Unsupported:
             self._send(Action.PREEMPT, key, victim)
 
-    def move_here(self, key: int, previous_key: int) -> None:
+    def preempt_own(self, key: int, previous_key: int) -> None:
         """Take the reservation from another path of this node, like `preempt` but without aborting commands."""
         self._send(Action.PREEMPT, key, previous_key)
 
     def _send(self, action: Action, key: int, new_key: int) -> None:
-        command, parameters = commands.out_command(action, key, new_key, self._writers)
+        command, parameters = commands.out_command(action, key, new_key, self._reservation_type)
         self._try(lambda: self._transport.send(command, parameters), readable(action.name.lower()))
 
     def _try(self, attempt: Callable[[], ScsiResponse], what: str) -> ScsiResponse:

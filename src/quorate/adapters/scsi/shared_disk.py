@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Final, TypeVar
 
-from quorate.adapters.scsi.commands import Conflict, Reservation, ScsiProblem, Writers
+from quorate.adapters.scsi.commands import Conflict, Reservation, ReservationType, ScsiProblem
 from quorate.adapters.scsi.disks import Disk, DiskPath
 from quorate.adapters.scsi.reservations import Reservations
 
@@ -31,8 +31,8 @@ class SharedDisk:
     def __init__(self, disk: Disk) -> None:
         self._paths = disk.paths
         self._is_multipath = disk.is_multipath
-        self._writers = Writers.REGISTRANTS if disk.is_multipath else Writers.HOLDER
-        self._silent: dict[DiskPath, OSError | ScsiProblem] = {}
+        self._reservation_type = ReservationType.REGISTRANTS if disk.is_multipath else ReservationType.HOLDER
+        self._failed: dict[DiskPath, OSError | ScsiProblem] = {}
         """Failed paths. They get no further commands, because each could take the full timeout."""
 
     def reservation(self) -> Reservation:
@@ -62,7 +62,7 @@ class SharedDisk:
         if not self._shut_others_out(key):
             self._on_each(lambda path: path.register(0))
             raise Conflict("another key has the reservation")
-        _try_each(self._silent, lambda path: path.disable())  # the disk would refuse their writes when they are back
+        _try_each(self._failed, lambda path: path.disable())  # the disk would refuse their writes when they are back
         _try_each(self._working(), lambda path: path.enable())
 
     def keep(self, key: int) -> bool:
@@ -86,8 +86,8 @@ class SharedDisk:
         without_key = self._on_each(lambda path: path.change_key(key, new_key))
         # If the path that holds the reservation has failed, another path with the key takes it.
         if new_key != key and without_key != self._working() and self.reservation().key == key:
-            _try_each(self._silent, lambda path: path.disable())
-            self._on_registered(lambda path: path.move_here(new_key, key))
+            _try_each(self._failed, lambda path: path.disable())
+            self._on_registered(lambda path: path.preempt_own(new_key, key))
         self._require_reservation(new_key)
         if disabled := _try_each(without_key, lambda path: path.disable()):
             self._on_each(lambda path: path.register(new_key), disabled)
@@ -95,7 +95,7 @@ class SharedDisk:
         unregistered = set(without_key) - set(disabled)
         _try_each((path for path in self._working() if path not in unregistered), lambda path: path.enable())
 
-    def give_up(self, key: int) -> None:
+    def release(self, key: int) -> None:
         """Release the reservation and remove the key. Leave the reservation of another key alone.
 
         Nothing on this node may write to the disk any more.
@@ -103,7 +103,7 @@ class SharedDisk:
         try:
             with contextlib.suppress(Conflict):
                 if self._is_multipath:  # this also removes the key of paths that have failed
-                    self._on_registered(lambda path: path.move_here(key, key))
+                    self._on_registered(lambda path: path.preempt_own(key, key))
                 self._on_registered(lambda path: path.release(key))
             self._on_each(lambda path: path.change_key(key, 0))
         finally:
@@ -116,7 +116,7 @@ class SharedDisk:
     def _shut_others_out(self, key: int) -> bool:
         """Return True as soon as only this node can write, or False if `key` does not hold the reservation."""
         for _ in range(ROUNDS):
-            if self.reservation() != Reservation(key, self._writers):
+            if self.reservation() != Reservation(key, self._reservation_type):
                 return False
             if not self._is_multipath or (keys := set(self.keys())) == {key}:
                 return True
@@ -132,10 +132,10 @@ class SharedDisk:
             raise Conflict("another key has the reservation")
 
     def _over(self, path: DiskPath) -> Reservations:
-        return Reservations(path, self._writers)
+        return Reservations(path, self._reservation_type)
 
     def _working(self) -> list[DiskPath]:
-        return [path for path in self._paths if path not in self._silent]
+        return [path for path in self._paths if path not in self._failed]
 
     def _on_any(self, step: Callable[[Reservations], T], paths: Iterable[DiskPath] | None = None) -> T:
         """Run a step on the first path that responds. A conflict counts as a response."""
@@ -145,8 +145,8 @@ class SharedDisk:
             except Conflict:
                 raise
             except (OSError, ScsiProblem) as problem:
-                self._silent[path] = problem
-        raise next(reversed(self._silent.values()), OSError("the disk has no path"))
+                self._failed[path] = problem
+        raise next(reversed(self._failed.values()), OSError("the disk has no path"))
 
     def _on_registered(self, step: Callable[[Reservations], None]) -> None:
         """Do a step on the first path that accepts it. Raises Conflict if there is none."""

@@ -49,7 +49,7 @@ class _Callback(LocalValue):
     target: int
     method: str
     arguments: tuple[object, ...]
-    named: dict[str, object]
+    kwargs: dict[str, object]
 
 
 def _outcome_of(call: Callable[[], object]) -> Outcome:
@@ -101,8 +101,8 @@ class _Proxy:
         self._results = dict[str, object]()
 
     def __getattr__(self, method: str) -> Callable[..., object]:
-        def call(*arguments: object, **named: object) -> object:
-            callback = _Callback(self._target, method, arguments, named)
+        def call(*arguments: object, **kwargs: object) -> object:
+            callback = _Callback(self._target, method, arguments, kwargs)
             if (key := repr(callback)) not in self._results:
                 self._channel.send(callback)
                 self._results[key] = self._channel.receive().result()
@@ -135,7 +135,7 @@ async def submit(connection: socket.socket, job: Callable[[], object]) -> Outcom
         raise ConnectionAbortedError
 
     def execute(callback: _Callback) -> object:
-        result = getattr(channel.targets[callback.target], callback.method)(*callback.arguments, **callback.named)
+        result = getattr(channel.targets[callback.target], callback.method)(*callback.arguments, **callback.kwargs)
         if not inspect.iscoroutine(result):
             return result
         return asyncio.run_coroutine_threadsafe(first_of(for_caller(result), abort_at_end()), loop).result()

@@ -53,18 +53,18 @@ class WorkerProcess:
 
     def __init__(self, name: WorkerName, limits: Limits) -> None:
         self._name, self._limits = name, limits
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self._idle: tuple[asyncio.Task[Problem], socket.socket, asyncio.TimerHandle] | None = None
 
     async def run(self, job: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
         """See `Worker.run`."""
         try:
             async with asyncio.timeout(self._limits.time_s):
-                await self._turn.acquire()
+                await self._lock.acquire()
         except TimeoutError:
             raise Refused([error("worker_busy", seconds=f"{self._limits.time_s:g}")]) from None
         running = start_task(self._run(partial(job, *arguments, **named)), f"job of {self._name}", raises=Exception)
-        running.add_done_callback(lambda _: self._turn.release())
+        running.add_done_callback(lambda _: self._lock.release())
         try:
             return await asyncio.shield(running)
         except asyncio.CancelledError:

@@ -62,19 +62,19 @@ def certificate(session: Session, name: str, role: str, days: int, folder: str) 
       quorate user certificate ann --role operator
     """
     from quorate.adapters import pki
-    from quorate.adapters.profiles import Profile, file_name, new_directory, write_files
+    from quorate.adapters.profiles import ClientContext, new_directory, safe_file_name, write_files
     from quorate.schema.objects import ClusterStatus
     from quorate.schema.users import IssuedCertificate, UserCertificateRequest
 
     if not folder:
-        folder = file_name(f"{session.fetch(ClusterStatus, 'cluster').name}-{name}")
+        folder = safe_file_name(f"{session.fetch(ClusterStatus, 'cluster').name}-{name}")
     directory_path = Path(folder)
     key = pki.generate_key()
     request = pki.create_csr(key, "user").decode()
     request_body = UserCertificateRequest(name=name, role=role, certificate_request=request, days=days)
     with new_directory(directory_path) as opened:
         issued = session.cluster.request(IssuedCertificate, "POST", "users", body=request_body)
-        profile = Profile(
+        profile = ClientContext(
             cluster=issued.cluster,
             endpoints=issued.endpoints,
             certificate=issued.certificate,

@@ -17,7 +17,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.adapters.etcd.log_end import UnreadableLog, has_taken_other_id, read_log_end
+from quorate.adapters.etcd.log_end import UnreadableWal, has_wrong_member_id, read_wal_end
 from quorate.adapters.etcd.messages import Member
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, command, find_binary
 from quorate.core.authority.authority_view import Versioned
@@ -262,7 +262,7 @@ class LocalMember:
     async def _advance(self, known: Versioned[NodeSpec]) -> str:
         """Take the next step toward this node's vote. Return why there is nothing to do, or ""."""
         spec = known.record
-        members = await self._etcd_client.members(timeout_s=self._etcd_client.brief_s)
+        members = await self._etcd_client.members(timeout_s=self._etcd_client.short_timeout_s)
         url = f"https://{self._peer(spec)}"
         mine = next((m for m in members if url in m.peerURLs), None)
         self._missed = self._missed + 1 if mine is None else 0
@@ -315,8 +315,8 @@ class LocalMember:
         return ""
 
     async def _has_other_id(self, mine: Member) -> bool:
-        with contextlib.suppress(UnreadableLog):
-            return not mine.name and has_taken_other_id(await in_thread(read_log_end, self.data_dir), f"{mine.id:x}")
+        with contextlib.suppress(UnreadableWal):
+            return not mine.name and has_wrong_member_id(await in_thread(read_wal_end, self.data_dir), f"{mine.id:x}")
         return False
 
     async def _withdraw_rebuild_request(self) -> None:

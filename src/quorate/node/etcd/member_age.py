@@ -11,9 +11,9 @@ from collections.abc import Awaitable, Callable, Collection
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.etcd.data_file import has_wrong_log
+from quorate.adapters.etcd.data_file import has_mismatched_wal
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.adapters.etcd.log_end import UnreadableLog, read_log_end
+from quorate.adapters.etcd.log_end import UnreadableWal, read_wal_end
 from quorate.core.authority.messages import Heard
 from quorate.core.quorum.member_age import (
     DifferentData,
@@ -119,13 +119,13 @@ class MemberAge:
         return await self._check_disk(removals) and removals == self._removals
 
     async def _check_disk(self, removals: int) -> bool:
-        is_torn = await in_thread(has_wrong_log, self._data_dir)
+        is_torn = await in_thread(has_mismatched_wal, self._data_dir)
         try:
-            log_end = await in_thread(read_log_end, self._data_dir)
+            log_end = await in_thread(read_wal_end, self._data_dir)
             if removals != self._removals:
                 return False
             self._own = log_end
-        except UnreadableLog as problem:
+        except UnreadableWal as problem:
             log.warning("database member", detail=f"the age of the data on this disk is not known: {problem}")
         blocked_reason: OlderLog | LogAhead | DifferentData | None = load_blocked_reason(self._blocked_file)
         if blocked_reason is None and is_torn:

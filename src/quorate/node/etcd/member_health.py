@@ -234,7 +234,7 @@ class MemberHealthTask:
         if self._now() >= self._measure_at:
             self._measure_at = self._now() + MEASURE_INTERVAL_S
             self._old_log_bytes = await in_thread(_size, self._log)
-            found = durations(await self._etcd_client.page(endpoint, "/metrics"))
+            found = durations(await self._etcd_client.http_get(endpoint, "/metrics"))
             if found is not None:
                 self._health.measured(*found)
 

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.adapters.etcd.peers import Peers, PeerUnreachable, read_versions
+from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable, parse_versions
 from quorate.adapters.etcd.program import EtcdMissing
 from quorate.core.member_timings import can_spare, is_changing
 from quorate.core.membership.etcd_versions import etcd_versions, installed_etcd_problems
@@ -99,7 +99,7 @@ class MemberVersionTask:
         client, endpoint = self._context.etcd_client, self._context.own_member_url()
         with contextlib.suppress(EtcdError):
             if endpoint and (await client.status(endpoint)).leader:
-                running, data = read_versions((await client.page(endpoint, "/version")).encode())
+                running, data = parse_versions((await client.http_get(endpoint, "/version")).encode())
                 self._queried_pid = pid
                 self._tell(replace(self._report, running=running, data=data))
 
@@ -107,7 +107,7 @@ class MemberVersionTask:
         context = self._context
         urls = [url for one in context.store_members if one.name == MEMBER_NAME for url in one.peerURLs]
         if urls and context.leads():
-            async with contextlib.aclosing(Peers(await in_thread(tls_context, context.file_paths.pki))) as peers:
+            async with contextlib.aclosing(PeerClient(await in_thread(tls_context, context.file_paths.pki))) as peers:
                 with contextlib.suppress(PeerUnreachable):
                     if version := (await peers.probe(urls[0].removeprefix("https://"))).etcd:
                         self._tell(replace(self._report, of_quorum_resource=version))

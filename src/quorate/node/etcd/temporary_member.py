@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.etcd.messages import Member
-from quorate.adapters.etcd.peers import Peers, PeerUnreachable
+from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable
 from quorate.adapters.etcd.program import MemberTls
 from quorate.files import key_names
 from quorate.model.base import replace
@@ -55,7 +55,7 @@ async def listed_by(
     file_paths: FilePaths, node: NodeSpec, needed: Iterable[str], timeout_s: float
 ) -> tuple[Member, ...]:
     """Return the stable member list of `node`'s etcd member; empty if it still changes after `timeout_s`."""
-    async with contextlib.aclosing(Peers(tls_context(file_paths.pki))) as peers:
+    async with contextlib.aclosing(PeerClient(tls_context(file_paths.pki))) as peers:
         try:
             async with asyncio.timeout(timeout_s):
                 return await settled_members(lambda: peers.members(node.peer_url), needed)

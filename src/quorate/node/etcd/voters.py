@@ -67,7 +67,7 @@ class VoterTask:
                 continue
             pause_s = min(2 * pause_s, LONGEST_PAUSE_S)
             try:
-                members = await context.etcd_client.members(timeout_s=context.etcd_client.brief_s)
+                members = await context.etcd_client.members(timeout_s=context.etcd_client.short_timeout_s)
                 context.store_members, pause_s = members, CHECK_INTERVAL_S
                 if known != self._decision_inputs():
                     continue  # a new record may be about a member that this list does not have yet
@@ -174,7 +174,7 @@ class VoterTask:
                 added = await etcd_client.add_member([url], learner=True)
                 self._context.store_members = added.members
             case votes.MoveQuorumMember(id=member):
-                await etcd_client.move_member(member, [_quorum_url(view.nodes[view.quorum_holder()].record)])
+                await etcd_client.update_member(member, [_quorum_url(view.nodes[view.quorum_holder()].record)])
             case votes.Promote(id=member):
                 await etcd_client.promote_member(member)
             case votes.Remove(id=member):

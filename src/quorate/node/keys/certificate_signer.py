@@ -52,15 +52,15 @@ class CertificateSigner:
         from quorate.adapters import pki
 
         try:
-            return pki.request_key_hash(certificate_request.encode())
-        except pki.BadRequest:
+            return pki.csr_key_hash(certificate_request.encode())
+        except pki.InvalidCsr:
             return None
 
     def belong_together(self, certificate: str, key: str) -> bool:
         """Return True if a PEM certificate and a PEM private key can be parsed and match."""
         from quorate.adapters import pki
 
-        return pki.belong_together(certificate.encode(), key.encode())
+        return pki.is_key_pair(certificate.encode(), key.encode())
 
     def shared_keys(self) -> NodeKeys:
         """Return the keys that all nodes share. Raises OSError."""

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from quorate.model.nodes import NodeSpec
 
 if TYPE_CHECKING:
-    from quorate.adapters.pki import Issued
+    from quorate.adapters.pki import CertificateAndKey
 
 LOCAL_NAMES: Final = ("127.0.0.1", "localhost")
 
@@ -17,7 +17,7 @@ def certificate_names(node: NodeSpec) -> tuple[str, ...]:
     return (node.fabric_address, *node.addresses.values(), *LOCAL_NAMES, node.name)
 
 
-def issue_node_certificate(ca: Issued, request: bytes, node: NodeSpec) -> bytes:
+def issue_node_certificate(ca: CertificateAndKey, request: bytes, node: NodeSpec) -> bytes:
     """Return a new certificate for the node, signed by `ca`."""
     from quorate.adapters import pki
 

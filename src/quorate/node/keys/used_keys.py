@@ -38,7 +38,7 @@ class KeyActivation:
         self._certificate_renewed()
         if not trusted:
             return
-        await self._context.etcd_client.use_tls(tls_context(self._context.file_paths.pki))
+        await self._context.etcd_client.set_tls(tls_context(self._context.file_paths.pki))
         previous = self._context.processes.get("etcd", 0)
         # etcd reads its trusted CAs only at startup. It is killed, because it can hang in a graceful shutdown. A killed
         # etcd loses no data.

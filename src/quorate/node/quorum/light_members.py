@@ -13,7 +13,7 @@ from typing import Final, Literal
 
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Member, Status
-from quorate.adapters.etcd.peers import Peers, PeerUnreachable
+from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.messages.message import with_kind
@@ -61,7 +61,7 @@ class LightMembers:
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
-        self._peers: Peers | None = None
+        self._peers: PeerClient | None = None
         self._written_with_both: tuple[tuple[int, int], int] | None = None
         """The ids of both members, and the revision of the last change that needed the votes of both."""
 
@@ -82,7 +82,7 @@ class LightMembers:
             status = await self._context.etcd_client.status(own.client_url, timeout_s=STATUS_TIMEOUT_S)
         if status is not None:
             await note_file.note_member(status.header.member_id)
-        self._peers = self._peers or Peers(tls_context(self._context.file_paths.pki))
+        self._peers = self._peers or PeerClient(tls_context(self._context.file_paths.pki))
         try:
             members = await self._peers.members(own.peer_url)
         except PeerUnreachable:

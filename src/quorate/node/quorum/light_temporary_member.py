@@ -106,7 +106,7 @@ class LightTemporaryMember:
             return
         with contextlib.closing(Routes()) as routes:
             if owned:
-                routes.own(spec.fabric_address)
+                routes.add_address(spec.fabric_address)
             else:
                 with contextlib.suppress(OSError):
-                    routes.disown(spec.fabric_address)
+                    routes.remove_address(spec.fabric_address)

@@ -21,7 +21,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final, Unpack
 
-from quorate.adapters.etcd.data_file import has_wrong_log
+from quorate.adapters.etcd.data_file import has_mismatched_wal
 from quorate.adapters.quorum_storage.opening import open_storage
 from quorate.core.authority.timings import PROFILES
 from quorate.core.quorum.storage_claims import (
@@ -360,7 +360,7 @@ class QuorumStorageProcess:
 
         if self._comparison is None:
             self._comparison = start_task(
-                in_thread(has_wrong_log, directory, directory.name), "comparison of data and log"
+                in_thread(has_mismatched_wal, directory, directory.name), "comparison of data and log"
             )
             self._comparison.add_done_callback(check_again)
         return self._comparison

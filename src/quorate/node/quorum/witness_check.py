@@ -9,7 +9,7 @@ import contextlib
 import datetime as dt
 from typing import Final
 
-from quorate.adapters.etcd.peers import Peers, PeerUnreachable
+from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable
 from quorate.certificates import read_certificate
 from quorate.control.cluster.users import WARN_DAYS
 from quorate.model.base import replace
@@ -34,7 +34,7 @@ class WitnessCheck:
         self.problem: Problem | None = None
         """A warning if the witness host has not renewed its certificate in time, or None."""
         self._file_paths = file_paths
-        self._peers: Peers | None = None
+        self._peers: PeerClient | None = None
         self._next_check_at = 0.0
         self._missed = 0
         self._member = ""
@@ -58,7 +58,7 @@ class WitnessCheck:
         if now < self._next_check_at:
             return
         self._next_check_at = now + CHECK_INTERVAL_S
-        self._peers = self._peers or Peers(tls_context(self._file_paths.pki))
+        self._peers = self._peers or PeerClient(tls_context(self._file_paths.pki))
         try:
             response = await self._peers.probe(spec.path)
         except PeerUnreachable as problem:
@@ -85,7 +85,7 @@ class WitnessCheck:
 
 async def witness_problems(file_paths: FilePaths, address: str) -> tuple[Problem, ...]:
     """Return why this address cannot be the cluster's witness host, as seen from this node."""
-    async with contextlib.aclosing(Peers(tls_context(file_paths.pki))) as peers:
+    async with contextlib.aclosing(PeerClient(tls_context(file_paths.pki))) as peers:
         try:
             await peers.probe(address)
         except PeerUnreachable as problem:

@@ -77,6 +77,6 @@ class SentinelAddressGuard:
         if self._guard is None:
             return
         with contextlib.suppress(GuardError, OSError):
-            if not self._guard.protected():
+            if not self._guard.list_protected():
                 self._guard.remove()
         self._guard.close()

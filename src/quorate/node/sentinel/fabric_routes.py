@@ -25,7 +25,7 @@ class FabricRoutes:
         self._problem_log = ProblemLog()
         if self._routes is not None:
             try:
-                self._routes.own(own_address)
+                self._routes.add_address(own_address)
             except OSError as problem:
                 self._problem_log.report(f"fabric address {own_address}", problem)
 
@@ -39,10 +39,10 @@ class FabricRoutes:
         if self._routes is None:
             return
         try:
-            self._routes.own(self._own)
+            self._routes.add_address(self._own)
             for node, network in self.choice.chosen.items():
                 if fabrics.get(node) and network in addresses.get(node, {}):
-                    self._routes.route(fabrics[node], addresses[node][network], self._own)
+                    self._routes.set_route(fabrics[node], addresses[node][network], self._own)
         except OSError as problem:
             self._problem_log.report("routes to fabric addresses", problem)
         else:
@@ -52,7 +52,7 @@ class FabricRoutes:
         """Remove the node's own fabric address after a clean shutdown. The routes have no effect without it."""
         if self._routes is not None:
             with contextlib.suppress(OSError):
-                self._routes.disown(self._own)
+                self._routes.remove_address(self._own)
             self._routes.close()
 
     def update(
@@ -73,7 +73,7 @@ class FabricRoutes:
         for network in self.choice.candidates(node, tuple(addresses), working, large_packet_networks, now):
             way = f"route to node {node} over {network}"
             try:
-                self._routes.route(fabric, addresses[network], self._own)
+                self._routes.set_route(fabric, addresses[network], self._own)
             except OSError as problem:
                 self._problem_log.report(way, problem)
                 continue

@@ -105,7 +105,7 @@ class Freezer:
         than the resource hosts wait for the freeze.
         """
         self._kept = {group: self._resources_of.get(group, ()) for group in order.groups}
-        with kernel.killed_at(order.by):
+        with kernel.kill_deadline(order.by):
             self._frozen_at = boot_time_s()
             if not control_groups.freeze(self._group, frozen=True):
                 raise CannotSuspend(f"{self._group} is gone, or another mount hides it")
@@ -233,7 +233,7 @@ class Freezer:
         assert self._frozen_at is not None
         self._handles.forget_stops(has_hosts=True)
         kept = self._of_kept()
-        with kernel.killed_at(by):
+        with kernel.kill_deadline(by):
             lifetime_s = math.ceil(address_lifetime_s(by - boot_time_s()))
             with contextlib.closing(RouteSocket()) as route:
                 for held in kept:

@@ -152,7 +152,7 @@ class HandleRegistry:
             if not any(_still_runs(held) for held, own in self.resources.items() if own in resources):
                 self._agents.begin(resources)
         self._waiting_agents.add(handle)
-        return kernel.timer(AGENT_STOP_CHECK_S)
+        return kernel.create_timerfd(AGENT_STOP_CHECK_S)
 
     def _try_write(self) -> None:
         """Write the list, and only log a failure: surplus entries are harmless, but an exception would be fatal."""
@@ -220,7 +220,7 @@ def terminate_handle(handle: Holding) -> int:
         case ProcessHandle():
             return _kill_process(handle)
         case CgroupHandle():
-            return -1 if destroy_cgroup(Path(handle.folder)) else kernel.timer(CGROUP_CHECK_S)
+            return -1 if destroy_cgroup(Path(handle.folder)) else kernel.create_timerfd(CGROUP_CHECK_S)
         case UnitHandle():
             return _terminate_unit(handle)
         case FileSystemHandle():
@@ -245,7 +245,7 @@ def _terminate_unit(handle: UnitHandle) -> int:
         try:
             fcntl.flock(stop_list, fcntl.LOCK_EX | fcntl.LOCK_NB)  # the program inherits this lock
         except BlockingIOError:
-            return kernel.timer(UNIT_STOP_CHECK_S)
+            return kernel.create_timerfd(UNIT_STOP_CHECK_S)
         argv = python_module("quorate.resource_host.facilities.unit_stop", handle.unit)
         lock = [(os.POSIX_SPAWN_DUP2, stop_list.fileno(), 0)]
         pid = os.posix_spawn(argv[0], argv, quorate_environment(), file_actions=lock, setsigmask=())  # noqa: TID251 - sentinel

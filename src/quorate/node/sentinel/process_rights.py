@@ -60,7 +60,7 @@ class ProcessRights:
                 self._see_only((self._keys,), self._data[child.name], _paths_in(child.argv))
             with _collect_refusals(refused, "it keeps the capabilities of its user"):
                 _forbid(capabilities.DROPPED_FOR_ETCD)
-            kernel.forbid_new_privileges()
+            kernel.set_no_new_privs()
         elif child.name == "console":
             self._confine_console()
         elif child.essential:
@@ -76,7 +76,7 @@ class ProcessRights:
         limit = min(one for one in (CONSOLE_MEMORY_BYTES, resource.getrlimit(resource.RLIMIT_DATA)[1]) if one >= 0)
         resource.setrlimit(resource.RLIMIT_DATA, (limit, limit))
         Path("/proc/self/oom_score_adj").write_text(str(CONSOLE_OUT_OF_MEMORY_SCORE))
-        kernel.forbid_new_privileges()
+        kernel.set_no_new_privs()
         directory = self._console.absolute()
         if user_id != os.geteuid():
             os.chown(directory, user_id, group_id, follow_symlinks=False)
@@ -107,7 +107,7 @@ class ProcessRights:
                 _make_read_only(_bind_mount(root, path.absolute(), kernel.MS_REC))
             _bind_mount(root, data.absolute(), kernel.MS_REC)
             _make_read_only(root)
-            kernel.change_root(str(root))
+            kernel.pivot_root(str(root))
             # Check that the files are visible. Without them, etcd fails to start, or starts without its data.
             linked = (path for pattern in _LINKS for path in data.glob(pattern) if path.is_symlink())
             for path in (*needed, data, *linked):
@@ -151,7 +151,7 @@ def _is_in_closed_directory(path: Path) -> bool:
 
 def _forbid(numbers: Iterable[int]) -> None:
     last = int(Path("/proc/sys/kernel/cap_last_cap").read_text())
-    kernel.forbid_capabilities(number for number in numbers if number <= last)
+    kernel.drop_bounding_capabilities(number for number in numbers if number <= last)
 
 
 def _bind_system_path(root: Path, path: Path) -> None:

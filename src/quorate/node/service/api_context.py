@@ -167,7 +167,7 @@ class ApiContext:
             async with asyncio.timeout(wait_s):
                 while endpoint := self._context.own_member_url():
                     try:
-                        return durations(await self._context.etcd_client.page(endpoint, "/metrics"))
+                        return durations(await self._context.etcd_client.http_get(endpoint, "/metrics"))
                     except EtcdError as problem:
                         log.info("validation", detail=f"the etcd member did not tell its speed: {problem!r}")
                     await asyncio.sleep(RETRY_INTERVAL_S)

@@ -157,7 +157,7 @@ class BackgroundTasks:
         try:
             return any(
                 f"{one.id:x}" == member
-                for one in await self._context.etcd_client.members(timeout_s=self._context.etcd_client.brief_s)
+                for one in await self._context.etcd_client.members(timeout_s=self._context.etcd_client.short_timeout_s)
             )
         except EtcdError as problem:
             raise StoreUnavailable(str(problem)) from problem

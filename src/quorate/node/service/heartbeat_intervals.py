@@ -35,7 +35,7 @@ class HeartbeatIntervals:
         membership = context.membership
         context.timings = membership.timings = timings_of(cluster).at(paces.slowest)
         membership.paces = paces
-        context.etcd_client.use_connect_limit(context.timings.connect_timeout_s)
+        context.etcd_client.set_connect_timeout(context.timings.connect_timeout_s)
         return channel.Pace(
             timings_of(cluster),
             {

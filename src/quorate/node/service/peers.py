@@ -66,7 +66,7 @@ class PeerEndpoints:
             doubtful.append(specs.get(context.node, ""))  # this node's member has not been compared yet
         store_statuses = ((node, context.view.store_member_status(node)) for node in specs)
         doubtful += [specs[node] for node, status in store_statuses if status is not None and status.fails]
-        context.etcd_client.use(self.endpoints(), doubtful)
+        context.etcd_client.set_endpoints(self.endpoints(), doubtful)
 
     def endpoints(self) -> list[str]:
         """Return the client endpoints of all etcd members, with this node's first (design §3)."""

@@ -116,7 +116,7 @@ async def _unit_violation(unit: str) -> Violation | None:
     if not systemd.is_running():
         return Violation(reason="systemd does not run on this node", everywhere=False)
     try:
-        status, form = await systemd.examine(unit)
+        status, form = await systemd.inspect_unit(unit)
     except systemd.SystemdFailed as problem:
         return Violation(reason=str(problem), everywhere=False)
     if not status.exists:

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Final, cast
 
 from quorate.adapters import pki
-from quorate.adapters.profiles import Profile, save_profile
+from quorate.adapters.profiles import ClientContext, save_context
 from quorate.control.cluster.core_group import change_address
 from quorate.control.execution.change import ChangeContext
 from quorate.control.execution.names import name_problems, name_taken, unknown_name
@@ -100,18 +100,18 @@ def create_cluster(
     held = first_keys(generate_keys(cluster_id, 1))
     key = pki.generate_key()
     request = pki.create_csr(key, node.name)
-    node = replace(node, public_key=pki.request_key_hash(request))
+    node = replace(node, public_key=pki.csr_key_hash(request))
     credentials = issue_credentials(held, request.decode(), node)
     identity = Identity(cluster_id=cluster_id, cluster_name=options.name, node=node.node, name=node.name)
     own_key = pki.generate_key()
     own_request = pki.create_csr(own_key, ADMINISTRATOR)
     record = _first_user()
-    saved = replace(saved, nodes=(node,), users={pki.request_key_hash(own_request): record})
+    saved = replace(saved, nodes=(node,), users={pki.csr_key_hash(own_request): record})
     progress.end(80)
     progress.start("write the files", options.node_name)
     found(file_paths, NodeInstallation(identity, saved, node_files(credentials, key), ports))
     users = pki.select_signing_ca(held.user_authorities, held.user_authority_key.encode())
-    administrator = pki.Issued(pki.sign_user(users, own_request, record.name, record.expires_s), own_key)
+    administrator = pki.CertificateAndKey(pki.sign_user(users, own_request, record.name, record.expires_s), own_key)
     warnings = _save_administrator(held.node_authorities, administrator, options.name, node)
     progress.end(100)
     return saved, warnings
@@ -129,12 +129,14 @@ def _first_user() -> UserCertificate:
     )
 
 
-def _save_administrator(ca: str, administrator: pki.Issued, cluster: str, node: NodeSpec) -> tuple[Problem, ...]:
+def _save_administrator(
+    ca: str, administrator: pki.CertificateAndKey, cluster: str, node: NodeSpec
+) -> tuple[Problem, ...]:
     """Save a client context with which the cluster's creator can also administer it from other machines.
 
     Root on a node needs none.
     """
-    profile = Profile(
+    profile = ClientContext(
         cluster=cluster,
         servers=(node.public_key,),
         endpoints=tuple(f"https://{_host(address)}:{node.api_port}" for address in node.addresses.values()),
@@ -143,7 +145,7 @@ def _save_administrator(ca: str, administrator: pki.Issued, cluster: str, node: 
         authority=ca,
     )
     try:
-        save_profile(profile)
+        save_context(profile)
     except OSError as problem:
         return (warning("profile_not_saved", problem=problem),)
     return ()

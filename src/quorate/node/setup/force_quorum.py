@@ -164,12 +164,12 @@ async def _addresses(plan: Plan, *, managed: bool) -> AsyncIterator[None]:
     addresses = [spec.fabric_address for spec in (plan.own, *plan.replaced_nodes)]
     try:
         for address in addresses:
-            routes.own(address)
+            routes.add_address(address)
         yield
     finally:
         for address in addresses:
             with contextlib.suppress(OSError):
-                routes.disown(address)
+                routes.remove_address(address)
         routes.close()
 
 

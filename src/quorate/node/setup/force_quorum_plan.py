@@ -9,7 +9,7 @@ from __future__ import annotations
 import contextlib
 from pathlib import Path
 
-from quorate.adapters.etcd.data_file import UnreadableData, data_file, has_wrong_log, read_applied_entry
+from quorate.adapters.etcd.data_file import UnreadableData, data_file, has_mismatched_wal, read_applied_index
 from quorate.control.execution.names import unknown_name
 from quorate.core.quorum.votes import majority_of
 from quorate.model.base import LocalValue
@@ -110,11 +110,11 @@ def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> Plan:
 def _seed(data: Path, own: NodeSpec) -> Path | None:
     """Return the newest complete data of a node that has given up its vote, or whose log is incomplete."""
     if own.votes or not own.weight:
-        return data if has_wrong_log(data) else None
+        return data if has_mismatched_wal(data) else None
     directories = [*archived_directories(data), *(() if never_voted_file(data).exists() else (data,))]
     voted = next((directory for directory in reversed(directories) if data_file(directory).exists()), None)
     with contextlib.suppress(UnreadableData):
-        if voted is not None and read_applied_entry(data) > read_applied_entry(voted):
+        if voted is not None and read_applied_index(data) > read_applied_index(voted):
             return data  # the node had returned, and was catching up without a vote
     return voted
 

@@ -88,7 +88,7 @@ def join_cluster(file_paths: FilePaths, options: SetupOptions, enrol: Enrol) -> 
 
 
 def _install(file_paths: FilePaths, response: EnrolmentResponse, key: bytes, ports: Mapping[str, int]) -> None:
-    if not pki.matches(response.credentials.certificate.encode(), key):
+    if not pki.matches_key(response.credentials.certificate.encode(), key):
         raise Refused([error("certificate_mismatch")])
     me = next(node for node in response.nodes if node.node == response.node)
     identity = Identity(

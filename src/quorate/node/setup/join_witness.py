@@ -90,7 +90,7 @@ def _form_problems(response: WitnessResponse) -> list[Problem]:
 
 
 def _install(file_paths: FilePaths, request: WitnessRequest, response: WitnessResponse, key: bytes) -> WitnessRecord:
-    if not pki.matches(response.certificate.encode(), key):
+    if not pki.matches_key(response.certificate.encode(), key):
         raise Refused([error("certificate_mismatch")])
     if problems := _form_problems(response):
         raise Refused(problems)

@@ -57,7 +57,7 @@ class CheckpointCipher:
         try:
             for key in sealing.read_keyring_file(self._key_file).derived_keys():
                 with contextlib.suppress(CannotOpen):
-                    return sealing.unseal(key, packed, f"{resource}/{point.id}")
+                    return sealing.decrypt(key, packed, f"{resource}/{point.id}")
         except CannotOpen as problem:
             why = str(problem)
         raise CheckpointUnusable(why or "it was encrypted in another cluster or for another object, or it is damaged")

@@ -138,12 +138,12 @@ class CompactionTask:
             name = member.name
             if alarm.alarm == "NOSPACE":
                 if self._context.leads() and await self._has_space():
-                    await self._etcd_client.withdraw_alarm(alarm.memberID, alarm.alarm)
+                    await self._etcd_client.disarm_alarm(alarm.memberID, alarm.alarm)
                     continue
                 found.append(error("store_no_space", member=name))
             elif alarm.alarm == "CORRUPT":
                 if self._context.leads() and not await self._responds(member):
-                    await self._etcd_client.withdraw_alarm(alarm.memberID, alarm.alarm)
+                    await self._etcd_client.disarm_alarm(alarm.memberID, alarm.alarm)
                     continue
                 found.append(damaged_problem(name))
         self.problems = tuple(found)

@@ -53,7 +53,7 @@ class EvictionTask:
         wanted = [node for node in wanted if node in self._view.nodes]
         if not wanted and not (self._sweeps and self._view.evicted):
             return
-        members = await self._etcd_client.members(timeout_s=self._etcd_client.brief_s)
+        members = await self._etcd_client.members(timeout_s=self._etcd_client.short_timeout_s)
         for node in wanted:
             await self._advance(node, members)
         if self._sweeps:

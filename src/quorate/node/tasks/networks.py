@@ -17,7 +17,7 @@ from quorate.adapters.kernel.interfaces import (
     Link,
     NetworkChange,
     NetworkChangeSocket,
-    has_strict_source_check,
+    has_strict_rp_filter,
     links_and_addresses,
 )
 from quorate.core.network.discovery import Findings, discover, is_other_machine, reportable
@@ -174,7 +174,7 @@ def _interfaces(links: list[Link], addresses: list[InterfaceAddress]) -> list[Ad
             hardware_address=link.hardware_address,
             has_link=link.has_link,
             addresses=tuple(f"{a.address}/{a.prefix_length}" for a in addresses if a.interface_index == link.index),
-            strict_source_check=has_strict_source_check(link.name),
+            strict_source_check=has_strict_rp_filter(link.name),
         )
         for link in links
         if not link.loopback

@@ -69,7 +69,7 @@ class UnitControlTask:
         if not self._has_systemd:
             return reported
         # A tampered backup can name a unit that the machine needs.
-        found = {unit: await systemd.examine(unit) for unit in wanted if not is_needed_by_machine(unit)}
+        found = {unit: await systemd.inspect_unit(unit) for unit in wanted if not is_needed_by_machine(unit)}
         forms = {unit: form for unit, (status, form) in found.items() if status.exists}
         # A unit that is masked or refused now stays under control, because it can be corrected at any time.
         if await in_thread(take_control, {unit: form.members for unit, form in forms.items()}):

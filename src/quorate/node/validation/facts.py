@@ -18,7 +18,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.kernel.interfaces import InterfaceAddress, Link, has_strict_source_check, links_and_addresses
+from quorate.adapters.kernel.interfaces import InterfaceAddress, Link, has_strict_rp_filter, links_and_addresses
 from quorate.adapters.kernel.neighbours import Neighbours
 from quorate.adapters.process.first_process import PERL
 from quorate.model.base import replace
@@ -174,6 +174,6 @@ async def _address(neighbours: Neighbours, link: Link, one: InterfaceAddress) ->
         prefix_length=one.prefix_length,
         interface=link.name,
         mtu=link.mtu or 1500,
-        strict_source_check=":" not in one.address and has_strict_source_check(link.name),
+        strict_source_check=":" not in one.address and has_strict_rp_filter(link.name),
         used_by=used_by or "",
     )

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.quorum_storage.block_device import RENEWALS
+from quorate.adapters.quorum_storage.block_device import RENEWAL_MODULUS
 from quorate.adapters.scsi.commands import Conflict, ScsiProblem
 from quorate.adapters.scsi.disks import Disk, open_disk
 from quorate.adapters.scsi.shared_disk import SharedDisk
@@ -64,7 +64,7 @@ def key_of(disk: str, open_disk: Callable[[str], Disk] = open_for_reading) -> st
     """Return the key that holds a disk's reservation, without its renewal counter, or "" if there is none."""
     try:
         with contextlib.closing(open_disk(disk)) as opened:
-            key = SharedDisk(opened).reservation().key // RENEWALS
+            key = SharedDisk(opened).reservation().key // RENEWAL_MODULUS
     except (OSError, ScsiProblem):
         return ""  # another check reports this
     return f"{key:x}" if key else ""
@@ -96,7 +96,7 @@ class SharedDisks:
         """Remove the reservations and keys of this machine, and close the disks."""
         for disk in self._open.values():
             with contextlib.suppress(OSError, ScsiProblem):
-                SharedDisk(disk).give_up(self._own_key)
+                SharedDisk(disk).release(self._own_key)
             disk.close()
         self._open.clear()
 
@@ -124,5 +124,5 @@ class SharedDisks:
         except Conflict:
             return "refused"
         finally:
-            disk.give_up(self._own_key)
+            disk.release(self._own_key)
         return "taken"

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.quorum_storage.directory import take_lock
+from quorate.adapters.quorum_storage.directory import try_lock
 from quorate.schema.validation import LockTrial
 
 NAME: Final = ".quorate-validation-"
@@ -32,7 +32,7 @@ class SharedLocks:
             with contextlib.suppress(OSError):
                 descriptor = os.open(file, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
                 self._held.append(descriptor)
-                take_lock(descriptor)
+                try_lock(descriptor)
 
     def attempt(self) -> dict[str, LockTrial]:
         """Try to take the locks that another machine holds, and return the outcome for each."""
@@ -57,6 +57,6 @@ def _attempt(file: Path) -> LockTrial:
     except OSError:
         return "refused"  # another check reports that this machine cannot use the directory
     try:
-        return "taken" if take_lock(descriptor) else "refused"
+        return "taken" if try_lock(descriptor) else "refused"
     finally:
         os.close(descriptor)

@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable
 
-from quorate.adapters.etcd.peers import Peers, PeerUnreachable
+from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable
 from quorate.adapters.kernel.routes import Routes
 from quorate.model.quorum.witness_host import WitnessedNode
 from quorate.node.hardening import ProblemLog
@@ -20,7 +20,7 @@ from quorate.node.hardening import ProblemLog
 class WitnessRoutes:
     """Sets and tests the routes from one witness host to the nodes of one cluster."""
 
-    def __init__(self, own_address: str, peers: Peers) -> None:
+    def __init__(self, own_address: str, peers: PeerClient) -> None:
         self._own = own_address
         self._peers = peers
         self._routes: Routes | None = None
@@ -48,7 +48,7 @@ class WitnessRoutes:
             way = f"route to {node.name} by {ways[number % len(ways)]}"
             try:
                 self._routes = self._routes or Routes()
-                self._routes.route(node.fabric_address, ways[number % len(ways)], self._own)
+                self._routes.set_route(node.fabric_address, ways[number % len(ways)], self._own)
             except OSError as problem:
                 self._problem_log.report(way, problem)
                 continue

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 
-from quorate.adapters.etcd.peers import Peers, PeerUnreachable
+from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable
 from quorate.core.quorum.votes import majority_of
 from quorate.model.base import Value
 from quorate.model.problems import Refused, error
@@ -88,7 +88,7 @@ async def _nodes_that_list_member(directory: WitnessDirectory) -> dict[str, bool
     own = f"https://{record.address}:{record.peer_port}"
     urls = {node.name: f"https://{node.fabric_address}:{node.peer_port}" for node in record.nodes} | {"": own}
     found: dict[str, bool] = {}
-    async with contextlib.aclosing(Peers(tls_context(directory.pki))) as peers:
+    async with contextlib.aclosing(PeerClient(tls_context(directory.pki))) as peers:
         for name, url in urls.items():
             with contextlib.suppress(PeerUnreachable):
                 found[name] = any(own in member.peerURLs for member in await peers.members(url))
@@ -98,7 +98,7 @@ async def _nodes_that_list_member(directory: WitnessDirectory) -> dict[str, bool
 async def _state(directory: WitnessDirectory) -> WitnessedState:
     try:
         record, kept = directory.record(), directory.kept()
-        peers = Peers(tls_context(directory.pki))
+        peers = PeerClient(tls_context(directory.pki))
     except (Refused, OSError, ValueError) as problem:
         known = directory.path.name
         return WitnessedState(

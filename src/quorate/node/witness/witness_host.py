@@ -17,11 +17,11 @@ from typing import Final
 
 from quorate.adapters import pki
 from quorate.adapters.etcd.client import EtcdClient
-from quorate.adapters.etcd.data_file import has_wrong_log
+from quorate.adapters.etcd.data_file import has_mismatched_wal
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.adapters.etcd.log_end import UnreadableLog, read_log_end
+from quorate.adapters.etcd.log_end import UnreadableWal, read_wal_end
 from quorate.adapters.etcd.messages import Member, RangeRequest
-from quorate.adapters.etcd.peers import Peers, PeerUnreachable, read_versions
+from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable, parse_versions
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, command
 from quorate.adapters.etcd.watching import range_end
 from quorate.api.listeners.unidentified_connections import (
@@ -109,7 +109,7 @@ class WitnessedCluster:
             self._restart.clear()
 
     async def _work(self) -> None:
-        peers = Peers(tls_context(self._directory.pki))
+        peers = PeerClient(tls_context(self._directory.pki))
         routes = WitnessRoutes(self._record.address, peers)
         others: dict[str, Callable[[], Awaitable[None]]] = {
             "witness routes": lambda: self._maintain_routes(routes),
@@ -129,7 +129,7 @@ class WitnessedCluster:
             routes.close()
             await peers.aclose()
 
-    async def _step(self, peers: Peers) -> None:
+    async def _step(self, peers: PeerClient) -> None:
         listed, decision = await self._decide(peers)
         match decision:
             case RunMember(id=member):
@@ -152,14 +152,14 @@ class WitnessedCluster:
                 )
                 await self._serve_until_change(peers, "lacks data", listed, decision)
 
-    async def _decide(self, peers: Peers) -> tuple[list[tuple[Member, ...]], WitnessHostDecision]:
+    async def _decide(self, peers: PeerClient) -> tuple[list[tuple[Member, ...]], WitnessHostDecision]:
         listed = await self._listed(peers)
         return listed, witness_decision(
             self._own_members(listed), self._directory.kept(), self._directory.created_members()
         )
 
     async def _serve_until_change(
-        self, peers: Peers, reported_state: str, listed: list[tuple[Member, ...]], previous: WitnessHostDecision
+        self, peers: PeerClient, reported_state: str, listed: list[tuple[Member, ...]], previous: WitnessHostDecision
     ) -> None:
         """Serve why the listed members do not run, until the decision changes or other members are listed."""
         meant = {member.id for member in self._own_members(listed)}
@@ -177,7 +177,7 @@ class WitnessedCluster:
 
     # ---------------------------------------------------------------- what nodes list
 
-    async def _listed(self, peers: Peers) -> list[tuple[Member, ...]]:
+    async def _listed(self, peers: PeerClient) -> list[tuple[Member, ...]]:
         urls = [f"https://{node.fabric_address}:{node.peer_port}" for node in self._record.nodes]
         responses = await asyncio.gather(*(peers.members(url) for url in urls), return_exceptions=True)
         for response in responses:
@@ -206,8 +206,8 @@ class WitnessedCluster:
         This waits for the nodes' responses, which is harmless as long as no node needs the member.
         """
         try:
-            own = await in_thread(read_log_end, self._directory.data(member))
-        except UnreadableLog as problem:
+            own = await in_thread(read_wal_end, self._directory.data(member))
+        except UnreadableWal as problem:
             self._log_once(f"the age of the data on this disk is not known: {problem}")
             return True
         if own is None:  # the witness host stopped while it created the member, or the log was deleted
@@ -215,7 +215,7 @@ class WitnessedCluster:
                 f"etcd member {member:x} has a directory without a WAL; this witness host needs a new member"
             )
             return False
-        if await in_thread(has_wrong_log, self._directory.data(member), f"{member:x}"):
+        if await in_thread(has_mismatched_wal, self._directory.data(member), f"{member:x}"):
             self._log_once(f"the data of member {member:x} do not fit its WAL; this witness host needs a new member")
             return False
         loop = asyncio.get_running_loop()
@@ -236,7 +236,7 @@ class WitnessedCluster:
                         self._log_once(f"waiting: the nodes have not said yet if the disk of member {member:x} is new")
                         await asyncio.sleep(QUERY_INTERVAL_S)
 
-    async def _run_member(self, peers: Peers, member: int, listed: tuple[Member, ...]) -> None:
+    async def _run_member(self, peers: PeerClient, member: int, listed: tuple[Member, ...]) -> None:
         """Run the etcd member until it exits or the task is cancelled."""
         binary = etcd_binary(self._etcd)
         version = await in_thread(version_of, binary)
@@ -367,7 +367,7 @@ class WitnessedCluster:
             nodes = tuple(witnessed_node(decode(found.value, NodeSpec, found.key.decode())) for found in response.kvs)
             response = await own.range(RangeRequest(key=of_cluster, serializable=True), timeout_s=CHECK_INTERVAL_S)
             profile = next((decode(found.value, ClusterSpec).profile for found in response.kvs), self._record.profile)
-            running, data = read_versions((await own.page(self._own_endpoint, "/version")).encode())
+            running, data = parse_versions((await own.http_get(self._own_endpoint, "/version")).encode())
         except (EtcdError, Damaged):
             return  # no member runs on this machine now, or the member has no data yet
         etcd = EtcdVersions(data=data, members={self._record.name: running}) if data else self._record.etcd

@@ -113,7 +113,7 @@ class AddressTable:
             asyncio.get_running_loop().add_reader(self._news.fileno(), self._news.read)
         with self._lock:
             with contextlib.suppress(OSError):  # IPv4 only; without it, lost addresses are re-added
-                self._routes().keep_secondaries(address.interface_index)
+                self._routes().promote_secondaries(address.interface_index)
             self._routes().add_address(address, self._lifetime_s)
             self._held[address] = on_loss
         self._cached[address] = None

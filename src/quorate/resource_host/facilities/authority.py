@@ -47,7 +47,7 @@ class DerivedCa(Authority):
         roots = [hmac.digest(purpose, keys[at : at + HEARTBEAT_KEY_BYTES], "sha256") for at in starts]
         names = tuple(f"Quorate resource {_derive(root, 'name').hex()[:16]}" for root in roots)
         made = [pki.derive_ca(_derive(root, "authority"), name) for root, name in zip(roots, names, strict=True)]
-        own = pki.derive_replica(made[0], _derive(roots[0], f"node {self._node}"), common_name, self._node)
+        own = pki.derive_replica_certificate(made[0], _derive(roots[0], f"node {self._node}"), common_name, self._node)
         return Credentials(
             authorities="".join(authority.certificate.decode() for authority in made),
             issuers=names,

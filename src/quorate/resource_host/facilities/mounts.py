@@ -300,7 +300,7 @@ class HostedMounts(Mounts):
     async def _shut_down(self, path: str, *, write_everything: bool) -> None:
         for mount in self._mounts(path):
             try:
-                await in_thread(file_systems.shut_down, mount, write_everything=write_everything)
+                await in_thread(file_systems.shut_down, mount, flush=write_everything)
             except OSError as problem:
                 if mount.type in file_systems.CAN_BE_SHUT_DOWN:
                     raise MountFailed(f"{mount.point} cannot be shut down: {problem}") from problem
@@ -319,12 +319,12 @@ class HostedMounts(Mounts):
                 await in_thread(unmount_all, self._mounts(path), force=by_force)
                 if not self._mounts(path) and (kill_at_s is None or now_s() >= kill_at_s):
                     chosen = signal.SIGTERM if kill_at_s is None else signal.SIGKILL
-                    named = await in_thread(hidden_holders.signal_namespaces_of_users, path, number, chosen)
+                    named = await in_thread(hidden_holders.signal_user_namespaces, path, number, chosen)
                     if named and kill_at_s is None:
                         self._log(f"these processes keep a copy of the mount, and are killed: {', '.join(named)}")
                         kill_at_s, deadline_s = now_s() + grace_s, deadline_s + grace_s
                 if now_s() >= deadline_s:
-                    killed = await in_thread(hidden_holders.kill_suspects_of_users, path, number) if kills_left else []
+                    killed = await in_thread(hidden_holders.kill_user_suspects, path, number) if kills_left else []
                     if not killed:
                         raise MountFailed(await in_thread(_still_in_use, path, number, self._mounts(path)))
                     self._log(f"these processes are killed: {', '.join(killed)}")
@@ -406,7 +406,7 @@ def _handle(path: str) -> FileSystemHandle | NetworkFileSystemHandle:
 
 def _still_in_use(path: str, number: int, mounts: list[Mount]) -> str:
     """Return a message that says what keeps a file system busy, and the remedy."""
-    if found := hidden_holders.suspects(path, number):
+    if found := hidden_holders.list_suspects(path, number):
         more = f", and {len(found) - MAX_NAMED} more" if found[MAX_NAMED:] else ""
         return f"{path} is still in use: {', '.join(found[:MAX_NAMED])}{more}; stop each such process on this node"
     places = ", ".join(str(mount.point) for mount in with_inner_mounts(mounts)) or "not by a mount of this node"
@@ -414,7 +414,7 @@ def _still_in_use(path: str, number: int, mounts: list[Mount]) -> str:
 
 
 def _holders(mounts: list[Mount]) -> list[file_systems.Holder]:
-    return [holder for mount in with_inner_mounts(mounts) for holder in file_systems.holders(mount)]
+    return [holder for mount in with_inner_mounts(mounts) for holder in file_systems.find_holders(mount)]
 
 
 @contextlib.contextmanager

@@ -17,11 +17,11 @@ import signal
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
-from quorate.adapters.process.launcher import ContainedProcess, Exit, Launch, Launcher
+from quorate.adapters.process.launcher import ExitStatus, Launcher, LaunchSpec, SandboxedProcess
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.adapters.process.sandbox import LaunchFailed
 from quorate.adapters.process.sandbox import Sandbox as LaunchedSandbox
-from quorate.adapters.program_groups import Limits, LimitsUnavailable, ProgramGroup, first_controllers
+from quorate.adapters.program_groups import Limits, LimitsUnavailable, ProgramCgroup, initial_controllers
 from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.resource_host.facilities.sandbox_place import parent_of_sandboxes
@@ -46,7 +46,7 @@ from quorate.wire.holdings import CgroupHandle, Holding, ProcessHandle
 class HostedProgram(RunningProgram):
     """A running program of a resource, which the resource type can wait for, stop or kill."""
 
-    def __init__(self, process: ContainedProcess, limits: ProgramLimits) -> None:
+    def __init__(self, process: SandboxedProcess, limits: ProgramLimits) -> None:
         self._process = process
         self._limits = limits
 
@@ -169,7 +169,7 @@ class HostedProcesses(Processes):
         self._extra_environment = extra_environment
         self._log = log
         self._releases: set[asyncio.Task[None]] = set()
-        self._running: set[ContainedProcess | HostedSandbox | HostedHeldProcess] = set()
+        self._running: set[SandboxedProcess | HostedSandbox | HostedHeldProcess] = set()
         self._limited = LimitedPrograms(resource_id)
 
     @override
@@ -188,7 +188,7 @@ class HostedProcesses(Processes):
             raise
         self._running.add(process)
 
-        def ended(end: Exit) -> None:
+        def ended(end: ExitStatus) -> None:
             self._running.discard(process)
             limits.remove()
             self._release(registration)
@@ -261,14 +261,14 @@ class HostedProcesses(Processes):
             end, output = await self._launcher.call(sandbox, launch, timeout_ms / 1000, self._log)
         except LaunchFailed as problem:
             raise CannotStart(str(problem)) from problem
-        end = end or Exit()
+        end = end or ExitStatus()
         return CallEnd(exit_code=end.code, signal=end.signal_number, output=output)
 
     def _check_lease(self) -> None:
         if not self._lease_is_valid():
             raise HoldRefused("this node's lease has expired")
 
-    def _launch(self, program: Program, groups: tuple[str, ...]) -> Launch:
+    def _launch(self, program: Program, groups: tuple[str, ...]) -> LaunchSpec:
         environment = {
             **resource_environment(),
             # Otherwise an init script would redirect to systemctl, which starts the service outside the sandbox.
@@ -282,7 +282,7 @@ class HostedProcesses(Processes):
                 socket = environment["QUORATE_SOCKET"] = self._cluster_socket.open()
             except OSError as problem:  # most programs do not need the socket
                 self._log(f"the program cannot reach the cluster, because its socket cannot be opened: {problem}")
-        return Launch(
+        return LaunchSpec(
             arguments=program.arguments,
             working_directory=program.working_folder,
             environment=environment,
@@ -338,14 +338,14 @@ class _Registration:
             await self._handles.release(self._resource_id, self._handle)
 
 
-def _program_end(end: Exit, limits: ProgramLimits) -> ProgramEnd:
+def _program_end(end: ExitStatus, limits: ProgramLimits) -> ProgramEnd:
     return ProgramEnd(end.code, end.signal_number, limits.limits_text)
 
 
 class ProgramLimits:
     """The memory and process limits of one program."""
 
-    def __init__(self, program: Program, group: ProgramGroup | None) -> None:
+    def __init__(self, program: Program, group: ProgramCgroup | None) -> None:
         """`group` is the cgroup that enforces the limits, or None for a program without limits."""
         self._program = program
         self._group = group
@@ -389,7 +389,7 @@ class LimitedPrograms:
         if limits == Limits():
             return ProgramLimits(program, None)
         try:
-            return ProgramLimits(program, ProgramGroup(first_controllers(), self._names, limits))
+            return ProgramLimits(program, ProgramCgroup(initial_controllers(), self._names, limits))
         except LimitsUnavailable as problem:
             requested = {"max_processes": limits.processes, "max_memory_mib": limits.memory_mib}
             limits_text = " and ".join(f"{name}={value}" for name, value in requested.items() if value)

@@ -115,4 +115,4 @@ class HostedReservations(Reservations):
 
     def _give_up(self, path: str, key: int) -> None:
         with contextlib.closing(self._open_disk(path)) as disk:
-            SharedDisk(disk).give_up(key)
+            SharedDisk(disk).release(key)

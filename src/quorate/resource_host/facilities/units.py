@@ -94,7 +94,7 @@ class HostedUnits(Units):
                 write_stop_list(unit, form.members)
             _thaw_if_empty(status.cgroup)
             allow_start(unit, status.cgroup)
-            await systemd.forget_failures(*form.members)
+            await systemd.reset_failed(*form.members)
             await systemd.start_units(*form.triggers, unit)
         except (OSError, SystemdFailed) as problem:
             status = await self._status(unit)
@@ -163,7 +163,7 @@ class HostedUnits(Units):
 
     async def _examine(self, unit: str) -> tuple[UnitStatus, UnitForm]:
         try:
-            return await systemd.examine(unit)
+            return await systemd.inspect_unit(unit)
         except SystemdFailed as problem:
             raise UnitFailed(f"systemd does not report the state of {unit}: {problem}") from problem
 
@@ -183,7 +183,7 @@ class HostedUnits(Units):
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(None) as clean_up:
                 while status.runs:
-                    if status.detail == "exited":
+                    if status.sub_state == "exited":
                         return  # a oneshot unit that remains active; only `is_alive` checks it
                     if status.active != "deactivating" or status.has_job:
                         clean_up.reschedule(None)
