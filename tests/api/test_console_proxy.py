@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from in_memory.node_in_memory import make_pki
 
-from quorate.api.listeners.console_proxy import MAX_FROM_ADDRESS, ConsoleProxy
+from quorate.api.listeners.console_proxy import MAX_PER_ADDRESS, ConsoleProxy
 from quorate.files import key_names
 from quorate.node.config.paths import FilePaths
 
@@ -64,7 +64,7 @@ async def test_one_address_with_too_many_connections_loses_the_one_that_is_silen
     console: Path,
 ) -> None:
     proxy, port = await open_proxy(console, os.geteuid())
-    silent, busy, *others = [await browser(port) for _ in range(MAX_FROM_ADDRESS)]
+    silent, busy, *others = [await browser(port) for _ in range(MAX_PER_ADDRESS)]
     for connection in (silent, *others, busy):
         assert await answers(connection)
     further = await browser(port)

@@ -21,9 +21,9 @@ from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.api.listeners.unidentified_connections import (
     ACCEPT_ROUNDS,
-    MAX_UNIDENTIFIED,
-    MAX_UNIDENTIFIED_PER_SOURCE,
-    UnidentifiedConnections,
+    MAX_UNAUTHENTICATED,
+    MAX_UNAUTHENTICATED_PER_SOURCE,
+    UnauthenticatedConnections,
 )
 from quorate.files import key_names
 from quorate.runtime.threads import in_thread
@@ -64,14 +64,14 @@ async def test_connection_that_never_starts_tls_is_closed(rest: Rest, monkeypatc
 
 
 def test_connections_of_cluster_nodes_are_closed_last_if_there_are_too_many() -> None:
-    strangers = UnidentifiedConnections(lambda: {"10.0.0.1"})
-    pairs = [socket.socketpair() for _ in range(MAX_UNIDENTIFIED + 1)]
+    strangers = UnauthenticatedConnections(lambda: {"10.0.0.1"})
+    pairs = [socket.socketpair() for _ in range(MAX_UNAUTHENTICATED + 1)]
     for number, (connection, _) in enumerate(pairs):
-        strangers.accepted(connection, "10.0.0.1" if number == 0 else f"10.0.1.{number}")
+        strangers.track(connection, "10.0.0.1" if number == 0 else f"10.0.1.{number}")
     for _, other in pairs:
         other.setblocking(False)
     assert pairs[1][1].recv(1) == b"", "the oldest that is no node"
-    for number in (0, 2, MAX_UNIDENTIFIED):
+    for number in (0, 2, MAX_UNAUTHENTICATED):
         with pytest.raises(BlockingIOError):
             pairs[number][1].recv(1)
     for pair in pairs:
@@ -107,7 +107,7 @@ async def test_memory_of_closed_connections_is_freed_without_the_garbage_collect
         before = sessions()
         await in_thread(visit, 30)
         assert tracemalloc.get_traced_memory()[0] < 30 * 50_000
-        assert sessions() - before <= 2 * MAX_UNIDENTIFIED_PER_SOURCE
+        assert sessions() - before <= 2 * MAX_UNAUTHENTICATED_PER_SOURCE
     finally:
         tracemalloc.stop()
         gc.enable()
@@ -144,7 +144,7 @@ async def test_idle_connections_without_certificate_do_not_shut_out_administrato
             stack.callback(writer.close)
             strangers.append(reader)
         async with asyncio.timeout(TIMEOUT_S):
-            for ended in (*strangers[: 150 - MAX_UNIDENTIFIED_PER_SOURCE], strangers[150]):
+            for ended in (*strangers[: 150 - MAX_UNAUTHENTICATED_PER_SOURCE], strangers[150]):
                 with contextlib.suppress(ConnectionResetError):
                     assert await ended.read() == b""
         assert not strangers[-1].at_eof()
@@ -214,7 +214,7 @@ async def test_address_that_cannot_be_served_is_reported_and_the_others_are_serv
 async def test_port_in_use_is_served_after_the_other_program_has_ended(
     rest: Rest, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("quorate.api.listeners.server.LISTEN_AGAIN_S", 0.01)
+    monkeypatch.setattr("quorate.api.listeners.server.LISTEN_RETRY_S", 0.01)
     server, taken = ApiServer(), socket.create_server(("127.0.0.1", 0))
     port = taken.getsockname()[1]
     problems = await server.start(rest.world, None, [("127.0.0.1", port)], TlsPaths.in_directory(rest.pki))

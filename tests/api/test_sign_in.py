@@ -19,7 +19,7 @@ from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.api.routes import SIGN_IN_PATH
-from quorate.api.sign_in import FORGET_S, FREE_ATTEMPTS, LONGEST_DELAY_S, WrongPasswords
+from quorate.api.sign_in import FAILURE_TTL_S, FREE_ATTEMPTS, MAX_DELAY_S, SignInBackoff
 from quorate.control.backup.backup import take_backup
 from quorate.control.cluster import sessions
 from quorate.control.cluster.sessions import MAX_SESSIONS
@@ -278,14 +278,14 @@ async def test_right_password_of_one_person_does_not_allow_more_guesses_for_anot
 
 
 def test_delay_has_a_limit_and_ends_with_the_right_password_or_after_an_hour() -> None:
-    wrong = WrongPasswords()
+    wrong = SignInBackoff()
     for _ in range(2000):
         wrong.add("here", "ann", 0.0)
         wrong.add("there", "ann", 0.0)
-    assert wrong.wait_s("here", 1.0) == LONGEST_DELAY_S - 1
-    wrong.forgive("here", "ann")
-    wrong.add("there", "ann", FORGET_S)
-    assert wrong.wait_s("here", 1.0) == wrong.wait_s("there", FORGET_S) == 0
+    assert wrong.wait_s("here", 1.0) == MAX_DELAY_S - 1
+    wrong.reset("here", "ann")
+    wrong.add("there", "ann", FAILURE_TTL_S)
+    assert wrong.wait_s("here", 1.0) == wrong.wait_s("there", FAILURE_TTL_S) == 0
 
 
 async def test_wrong_password_is_logged_with_address_and_name(

@@ -17,12 +17,12 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import PlainTextResponse, Response, StreamingResponse
 from starlette.types import Receive, Scope, Send
 
-from quorate.api.browsers import demand_own_page
+from quorate.api.browsers import require_same_origin
 from quorate.api.call import ONE_CHANGE, Call, NoInput, QueryNode
-from quorate.api.caller_limits import CallerLimits, Departure
+from quorate.api.caller_limits import CallerLimits, CancelOnDisconnect
 from quorate.api.forwarding import Forwarder, forwarded_caller
-from quorate.api.inputs import read_body, read_flag, read_limit, read_seconds, shown_problems
-from quorate.api.metrics import CONTENT_TYPE, write_metrics
+from quorate.api.inputs import read_body, read_flag, read_limit, read_seconds, truncate_problems
+from quorate.api.metrics import CONTENT_TYPE, render_metrics
 from quorate.api.query_parameters import check_query
 from quorate.api.routes import (
     COMPARE_PATH,
@@ -38,9 +38,9 @@ from quorate.api.routes import (
     SIGN_IN_PATH,
     Route,
 )
-from quorate.api.sign_in import SignIns
+from quorate.api.sign_in import SessionManager
 from quorate.api.stream import change_stream, event_stream
-from quorate.api.text_views import accepted_width, check_length, text_of
+from quorate.api.text_views import accepted_width, check_length, render_text
 from quorate.api.worker_jobs import RawRequest, openapi_description, preview_response, respond
 from quorate.control.events.stream import EventContext
 from quorate.control.execution.access import UNKNOWN_CALLER, Caller, Role, require_role
@@ -84,14 +84,14 @@ MAX_URL_BYTES: Final = 16 << 10
 MAX_LOGGED_CHARACTERS: Final = 400
 """Maximum length of the log line for a rejected request."""
 
-_NOT_STORED: Final = {"cache-control": "no-store"}
+_NO_STORE: Final = {"cache-control": "no-store"}
 
 Endpoint = Callable[[Request], Coroutine[Any, Any, Response]]
 
 
 def build_app(context: EventContext, forwarder: Forwarder) -> Starlette:
     """Return the REST application of one node."""
-    join_slots, sign_ins, limits = asyncio.Semaphore(MAX_SIMULTANEOUS_JOINS), SignIns(context), CallerLimits()
+    join_slots, sign_ins, limits = asyncio.Semaphore(MAX_SIMULTANEOUS_JOINS), SessionManager(context), CallerLimits()
 
     def starlette_route(method: str, path: str, endpoint: Endpoint, role: Role = Role.VIEWER) -> StarletteRoute:
         return StarletteRoute(path, _Guarded(path, role, endpoint, sign_ins, limits), methods=[method])
@@ -127,7 +127,7 @@ def _make_endpoint(
         # executes one by mistake.
         is_preview = "preview" in route.query and read_flag(request.query_params.get("preview"), "preview")
         require_role(caller, route.preview_role if is_preview else route.role)
-        departure: Departure = request.state.departure
+        departure: CancelOnDisconnect = request.state.departure
         if is_preview or route.role is Role.VIEWER:
             departure.allow()
         check_query(request.query_params, route.query)
@@ -140,13 +140,13 @@ def _make_endpoint(
         if route.runs_in_worker(caller.role, request.query_params):
             return await _respond_in_worker(context, route, request, data, text_width)
         limited, query_node = context_for(caller, context), _node_querier(forwarder, caller)
-        demands_preview = bool(request.query_params.get("if_preview")) and not is_preview
+        checks_preview = bool(request.query_params.get("if_preview")) and not is_preview
         if route.runs_on_named_node and not caller.is_forwarded and not is_preview:
-            if demands_preview:  # the target node does not know which preview the caller saw
-                await _demand_preview(
+            if checks_preview:  # the target node does not know which preview the caller saw
+                await _check_preview(
                     route, Call(limited, caller, request.path_params, {}, NoInput(), query_node), request
                 )
-                demands_preview = False
+                checks_preview = False
             forwarded = await _forward_to_node(context, forwarder, request, route, data, caller)
             if forwarded is not None:
                 return forwarded
@@ -161,13 +161,13 @@ def _make_endpoint(
             call = replace(call, on_committed=departure.allow)  # the rest of the request only waits
 
         async def handler(call: Call[Any]) -> Value:
-            if demands_preview and call.committed is None:  # a committed change is not checked again
-                await _demand_preview(route, call, request)
+            if checks_preview and call.committed is None:  # a committed change is not checked again
+                await _check_preview(route, call, request)
             return await route.handler(call)
 
         try:
             async with _limit_joins(request, route, join_slots):
-                one_change = route.handler in ONE_CHANGE and not demands_preview
+                one_change = route.handler in ONE_CHANGE and not checks_preview
                 result = await with_types_read(
                     limited.types, lambda: call.run_once(handler, makes_one_change=one_change)
                 )
@@ -175,12 +175,12 @@ def _make_endpoint(
             result = await _compute_preview(call, route, previewed)
         context.note("trace", "request", method=request.method, path=request.scope["path"], author=call.author)
         if text_width is not None:
-            text = await in_thread(text_of, result, text_width)
-            return _mark_outdated(context, PlainTextResponse(text, headers=_NOT_STORED))
+            text = await in_thread(render_text, result, text_width)
+            return _mark_stale(context, PlainTextResponse(text, headers=_NO_STORE))
         pending = isinstance(result, ChangeResponse) and result.outcome in {"accepted", "pending"} and result.changed
         large = large or isinstance(result, PropertyList)  # megabytes in a large cluster
         content = await in_thread(encode_all_fields, result) if large else encode_all_fields(result)
-        return _mark_outdated(context, _json_response(content, 202 if pending else 200))
+        return _mark_stale(context, _json_response(content, 202 if pending else 200))
 
     return endpoint
 
@@ -203,8 +203,8 @@ async def _respond_in_worker(
     raw = RawRequest(ROUTES.index(route), caller, request.path_params, dict(request.query_params), data, text_width)
     content = await _worker_for(route, caller, context).run(respond, worker_context(context), raw)
     context.note("trace", "request", method=request.method, path=request.scope["path"], author=caller.name)
-    response = _json_response(content, 200) if text_width is None else PlainTextResponse(content, headers=_NOT_STORED)
-    return _mark_outdated(context, response)
+    response = _json_response(content, 200) if text_width is None else PlainTextResponse(content, headers=_NO_STORE)
+    return _mark_stale(context, response)
 
 
 def _worker_for(route: Route, caller: Caller, context: EventContext) -> Worker:
@@ -216,7 +216,7 @@ def _worker_for(route: Route, caller: Caller, context: EventContext) -> Worker:
     return worker_of(caller, context)
 
 
-def _mark_outdated(context: EventContext, response: Response) -> Response:
+def _mark_stale(context: EventContext, response: Response) -> Response:
     """Add a header with the age of the cache if this node cannot reach the cluster database."""
     if (age_s := context.cache_age_s()) >= SILENT_S:
         response.headers["quorate-outdated-s"] = f"{age_s:.0f}"
@@ -242,7 +242,7 @@ async def _limit_joins(request: Request, route: Route, join_slots: asyncio.Semap
             raise
 
 
-async def _demand_preview(route: Route, call: Call[Any], request: Request) -> None:
+async def _check_preview(route: Route, call: Call[Any], request: Request) -> None:
     """Raise Refused if the change no longer matches the preview that the caller saw."""
     try:
         await route.handler(replace(call, query={**request.query_params, "preview": "true"}))
@@ -331,7 +331,7 @@ def _events_endpoint(context: EventContext) -> Endpoint:
             kinds = frozenset(filter(None, request.query_params.get("kinds", "").split(",")))
             idle_s = read_seconds(request.query_params.get("idle_s"), "idle_s")
             stream = event_stream(context.events, after, kinds, idle_s)
-        return StreamingResponse(request.state.share.paced(stream), media_type="text/event-stream", headers=_NOT_STORED)
+        return StreamingResponse(request.state.share.paced(stream), media_type="text/event-stream", headers=_NO_STORE)
 
     return endpoint
 
@@ -339,7 +339,7 @@ def _events_endpoint(context: EventContext) -> Endpoint:
 def _metrics_endpoint(context: EventContext) -> Endpoint:
     async def endpoint(request: Request) -> Response:
         check_query(request.query_params, ())
-        return Response(await write_metrics(context), headers={"content-type": CONTENT_TYPE, **_NOT_STORED})
+        return Response(await render_metrics(context), headers={"content-type": CONTENT_TYPE, **_NO_STORE})
 
     return endpoint
 
@@ -358,7 +358,7 @@ async def _receive_body(request: Request, max_bytes: int) -> bytes:
     return data
 
 
-def _sign_in_endpoint(sign_ins: SignIns) -> Endpoint:
+def _sign_in_endpoint(sign_ins: SessionManager) -> Endpoint:
     """Return the endpoint where the console signs users in. Only the console may use it."""
 
     async def endpoint(request: Request) -> Response:
@@ -370,7 +370,7 @@ def _sign_in_endpoint(sign_ins: SignIns) -> Endpoint:
     return endpoint
 
 
-def _sign_out_endpoint(sign_ins: SignIns) -> Endpoint:
+def _sign_out_endpoint(sign_ins: SessionManager) -> Endpoint:
     async def endpoint(request: Request) -> Response:
         await sign_ins.sign_out(request)
         return Response(status_code=204)
@@ -386,7 +386,7 @@ class _Guarded:
     """
 
     def __init__(
-        self, pattern: str, lowest_role: Role, endpoint: Endpoint, sign_ins: SignIns, limits: CallerLimits
+        self, pattern: str, lowest_role: Role, endpoint: Endpoint, sign_ins: SessionManager, limits: CallerLimits
     ) -> None:
         self._pattern, self._endpoint, self._sign_ins, self._limits = pattern, endpoint, sign_ins, limits
         self._lowest_role = lowest_role
@@ -405,20 +405,22 @@ class _Guarded:
     async def _respond(self, request: Request, until_sent: contextlib.ExitStack) -> Response:
         pattern, sign_ins = self._pattern, self._sign_ins
         try:
-            demand_own_page(request)
-            if caller_of(request).is_console and (person := sign_ins.caller(request)) is not None:
-                request.scope["state"]["caller"] = person
+            require_same_origin(request)
+            if caller_of(request).is_console and (user := sign_ins.caller(request)) is not None:
+                request.scope["state"]["caller"] = user
             elif (forwarded := forwarded_caller(caller_of(request), request.headers)) is not None:
                 request.scope["state"]["caller"] = forwarded
                 if pattern not in _FORWARDED_PATHS:
                     raise Refused([error("not_forwardable")])  # noqa: TRY301 - it is answered like all refusals
-            share = request.state.share = until_sent.enter_context(self._limits.admitted(caller_of(request)))
+            share = request.state.share = until_sent.enter_context(self._limits.admit(caller_of(request)))
             if pattern == SIGN_IN_LINK_PATH:
                 sign_ins.count_link(caller_of(request))
-            request.state.departure = departure = Departure(request.scope["state"].get("closed") or asyncio.Event())
+            request.state.departure = departure = CancelOnDisconnect(
+                request.scope["state"].get("closed") or asyncio.Event()
+            )
             if only_reads := request.method in {"GET", "HEAD"}:
                 departure.allow()
-            return await departure.or_result_of(share.run(lambda: self._checked(request), only_reads=only_reads))
+            return await departure.run(share.run(lambda: self._checked(request), only_reads=only_reads))
         except Refused as refused:
             traceback.clear_frames(refused.__traceback__)  # they would keep the input alive until the next GC run
             status = http_status(problem.code for problem in refused.problems)
@@ -460,8 +462,8 @@ async def _no_route(request: Request, problem: Exception) -> Response:
 
 
 def _problem_response(problems: tuple[Problem, ...], status: int) -> Response:
-    return _json_response(encode_all_fields(ProblemDocument(problems=shown_problems(problems))), status)
+    return _json_response(encode_all_fields(ProblemDocument(problems=truncate_problems(problems))), status)
 
 
 def _json_response(data: bytes, status: int) -> Response:
-    return Response(data, status, media_type="application/json", headers=_NOT_STORED)
+    return Response(data, status, media_type="application/json", headers=_NO_STORE)

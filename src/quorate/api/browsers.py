@@ -12,7 +12,7 @@ from starlette.requests import Request
 from quorate.model.problems import Refused, error
 
 
-def demand_own_page(request: Request) -> None:
+def require_same_origin(request: Request) -> None:
     """Raise Refused if this is a cross-site request from a browser."""
     own = f"{request.scope['scheme']}://{request.headers.get('host', '')}".casefold()
     origins = [origin for origin in request.headers.getlist("origin") if origin.casefold() != own]

@@ -114,7 +114,7 @@ class Call(LocalValue, Generic[I]):
         return read_flag(self.query.get(name), name)
 
     @property
-    def part(self) -> ListPart:
+    def page(self) -> ListPart:
         """Return the requested page of a long list."""
         query = self.query
         return ListPart(query.get("text", ""), query.get("after", ""), read_limit(query.get("limit")))
@@ -142,7 +142,7 @@ class Call(LocalValue, Generic[I]):
                 raise Refused([error("change_id_form", where="change_id", id=quoted(""))])
             return await handler(self)
         looks_first = not makes_one_change or follow is not None or not is_recent(self.context, change_id)
-        committed = await self._find_first(handler, change_id) if looks_first else None
+        committed = await self._find_committed(handler, change_id) if looks_first else None
         if committed is None and follow is not None:
             committed = StartedChange(ChangeResult(id=follow, name=follow, changed=False), 0)
         if committed is None:
@@ -158,7 +158,7 @@ class Call(LocalValue, Generic[I]):
                     raise
         return await handler(replace(self, committed=committed))
 
-    async def _find_first(
+    async def _find_committed(
         self, handler: Callable[[Call[I]], Awaitable[Value]], change_id: str
     ) -> StartedChange[ChangeResult] | None:
         """Return this request's change if it is already committed.
@@ -236,7 +236,7 @@ A client that retries a request sends the same `change_id`. With `follow`, the r
 for the effect of change `change_id` on the object with that id."""
 
 
-PART_PARAMETERS: Final = ("text", "after", "limit")
+PAGE_PARAMETERS: Final = ("text", "after", "limit")
 """The query parameters for filtering and paginating a list of named objects."""
 
 
@@ -251,7 +251,7 @@ def one_change(handler: H) -> H:
     return handler
 
 
-def change_by(
+def command_handler(
     command: Callable[..., Change[ChangeResult]], until: ConditionFactory | None = always_met, *, steady: bool = False
 ) -> Callable[[Call[Any]], Awaitable[ChangeResponse]]:
     """Return a handler that runs one command.
@@ -298,6 +298,6 @@ def paged_handler(query: Callable[[ReadContext, ListPart], Value]) -> Callable[[
 
     @functools.wraps(query)
     async def handler(call: Call[NoInput]) -> Value:
-        return await run_in_thread(lambda context: query(context, call.part), call.context)
+        return await run_in_thread(lambda context: query(context, call.page), call.context)
 
     return handler

@@ -21,7 +21,7 @@ from quorate.runtime.threads import Pool, belonging_to, charged, cpu_account
 
 T = TypeVar("T")
 
-THREADS_OF_ROLE: Final = {Role.NOBODY: 2, Role.VIEWER: 3, Role.OPERATOR: 3, Role.ADMINISTRATOR: 8}
+THREADS_PER_ROLE: Final = {Role.NOBODY: 2, Role.VIEWER: 3, Role.OPERATOR: 3, Role.ADMINISTRATOR: 8}
 """Shared by all callers with that role. Callers without a role are joining machines and users who sign in."""
 THREADS_PER_CALLER: Final = 2
 """Per viewer or operator. One thread remains for the other callers with that role."""
@@ -31,7 +31,7 @@ MAX_RUNNING_REQUESTS: Final = 4
 """Maximum concurrent requests of a viewer, or concurrent queries of an operator, on one node.
 
 Each can take many megabytes. Also, the CPU share only delays requests that have not started."""
-LOOP_SHARE: Final = 0.2
+CPU_SHARE: Final = 0.2
 """Sustained fraction of interpreter time that a viewer or operator may use, in the event loop or in threads."""
 BURST_S: Final = 1.5
 """How far a caller may run ahead of the CPU share before requests are delayed, in seconds."""
@@ -77,19 +77,19 @@ class _Share:
             yield part
 
     def charge(self, used_s: float) -> None:
-        self._used_until_s = max(self._used_until_s, boot_time_s()) + used_s / LOOP_SHARE
+        self._used_until_s = max(self._used_until_s, boot_time_s()) + used_s / CPU_SHARE
 
 
 class CallerLimits:
     """Tracks each caller's requests on one node, and assigns thread pools."""
 
     def __init__(self) -> None:
-        self._threads_of = {role: Pool(maximum) for role, maximum in THREADS_OF_ROLE.items()}
+        self._threads_of = {role: Pool(maximum) for role, maximum in THREADS_PER_ROLE.items()}
         self._shares: dict[tuple[str, Role, bool], _Share] = {}
         """Never deleted, because a share records the CPU time used. Only administrators can create names."""
 
     @contextlib.contextmanager
-    def admitted(self, caller: Caller) -> Iterator[_Share]:
+    def admit(self, caller: Caller) -> Iterator[_Share]:
         """Count this block as one open request of the caller. Raises Refused if the caller has too many."""
         key = caller.name, caller.role, caller.is_console
         if (share := self._shares.get(key)) is None:
@@ -103,7 +103,7 @@ class CallerLimits:
             share.open_requests -= 1
 
 
-class Departure:
+class CancelOnDisconnect:
     """Cancels a request when its client disconnects, as soon as that is safe."""
 
     def __init__(self, closed: asyncio.Event) -> None:
@@ -114,7 +114,7 @@ class Departure:
         """Allow cancellation from now on, because the remaining work only reads or waits."""
         self._allowed.set()
 
-    async def or_result_of(self, work: Coroutine[Any, Any, T]) -> T:
+    async def run(self, work: Coroutine[Any, Any, T]) -> T:
         """Return the result of `work`. Raise ClientDisconnect if a disconnect cancelled it."""
         return await first_of(work, self._wait())
 

@@ -54,7 +54,7 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
     if found.running and (is_clone_instance(group) or view.groups[group].record.is_cloned):
         reason = "; ".join(found.findings[:MAX_FINDINGS] or found.waits_for) or "other nodes have the instances"
         return (error("copy_stays_as_it_is", where=done.name, name=done.name, reason=reason, group=found.group),)
-    if not found.why_not_running or _runs(view, group):
+    if not found.why_not_running or _is_running(view, group):
         return (_not_on_target(view, group, began_s),)
     name, details = found.group, _explain_command(found.group)
 
@@ -74,7 +74,9 @@ def pending_reasons(context: Context, done: ChangeResult) -> tuple[Problem, ...]
     if requested_node(view, done):
         return (why_not_back(view, done, context.wall_time_s()),)
     found = explain_group(view, group, now(context))
-    reason = "; ".join((found.waits_for if found.running or _runs(view, group) else found.findings)[:MAX_FINDINGS])
+    reason = "; ".join(
+        (found.waits_for if found.running or _is_running(view, group) else found.findings)[:MAX_FINDINGS]
+    )
     steps = "; ".join(found.what_would_help) or _explain_command(found.group)
     return (
         (warning("group_not_ready", where=found.group, group=found.group, reason=reason, steps=steps),)
@@ -91,7 +93,7 @@ def _group_of(view: ClusterView, done: ChangeResult) -> str:
     return CORE_GROUP if group == view.cluster_spec.id else group
 
 
-def _runs(view: ClusterView, group: str) -> bool:
+def _is_running(view: ClusterView, group: str) -> bool:
     """Return True if the group's primary and all else that should run is running. Replicas may be unhealthy."""
     spec = replicated_resource(view, group)
     is_wanted = spec is not None and should_be_online(spec, view.intent(group))

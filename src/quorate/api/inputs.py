@@ -22,14 +22,14 @@ from quorate.model.problems import Problem, Refused, error, limited_problems, qu
 
 V = TypeVar("V", bound=Value)
 
-MAX_FAULT_CHARACTERS: Final = 200
+MAX_ERROR_CHARACTERS: Final = 200
 """Maximum length of the description of one invalid value."""
 MAX_SHOWN_PROBLEMS: Final = 200
 MAX_BODY_VALUES: Final = 5000
 """A command validates all values of a request without yielding to the event loop."""
 
 
-def shown_problems(problems: tuple[Problem, ...]) -> tuple[Problem, ...]:
+def truncate_problems(problems: tuple[Problem, ...]) -> tuple[Problem, ...]:
     """Truncate the problems to the maximum per response. An already truncated list is unchanged."""
     if len(problems) <= MAX_SHOWN_PROBLEMS + 1:
         return problems
@@ -73,7 +73,7 @@ def read_fields(raw: Mapping[str, Any], kind: type[V]) -> V:
             good[name] = msgspec.convert(raw[name], prepared(fields[name].type))
             unknown += _ignored_fields(raw[name], good[name], name)
         except DECODING_ERRORS as problem:
-            why = str(problem)[:MAX_FAULT_CHARACTERS]  # the message can contain the whole invalid value
+            why = str(problem)[:MAX_ERROR_CHARACTERS]  # the message can contain the whole invalid value
             problems.append(error("field_ill_typed", where=name, field=name, problem=why))
     problems = limited_problems(unknown, lambda one: _unknown_field(one, fields)) + problems
     missing = [name for name, field in fields.items() if field.required and name not in raw]

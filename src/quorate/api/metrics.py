@@ -30,7 +30,7 @@ class _Collected(Collector):
         return self._metrics
 
 
-async def write_metrics(context: Context) -> bytes:
+async def render_metrics(context: Context) -> bytes:
     """Return all metrics of this node. Rendered in a thread, because a large cluster has thousands of lines."""
     own, with_cluster, report = list(node_metrics(context)), describes_cluster(context), context.report()
     has_lease = report is None or report.lease_until > boot_time_s()

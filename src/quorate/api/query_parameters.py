@@ -110,14 +110,14 @@ def check_query(given: Mapping[str, str], known: Collection[str]) -> None:
     )
     for name in (name for name in given if name in known):
         try:
-            _check_form(name, given[name])
+            _check_value(name, given[name])
         except Refused as refused:
             problems += refused.problems
     if problems:
         raise Refused(problems)
 
 
-def _check_form(name: str, value: str) -> None:
+def _check_value(name: str, value: str) -> None:
     match QUERY_PARAMETERS[name].schema["type"]:
         case "boolean":
             read_flag(value, name)

@@ -8,9 +8,9 @@ from typing import Any, Final, get_args, get_origin, get_type_hints
 
 from quorate.api.call import (
     CHANGE_PARAMETERS,
-    PART_PARAMETERS,
+    PAGE_PARAMETERS,
     NoInput,
-    change_by,
+    command_handler,
     node_of,
     paged_handler,
     query_handler,
@@ -121,8 +121,8 @@ class Route(LocalValue, dict=True):
 
     @property
     def preview_role(self) -> Role:
-        """Return the role that a preview requires: that of the change, unless the route is in `OPEN_PREVIEWS`."""
-        return Role.VIEWER if self.method == "POST" and self.path in OPEN_PREVIEWS else self.role
+        """Return the role that a preview requires: that of the change, unless the route is in `VIEWER_PREVIEWS`."""
+        return Role.VIEWER if self.method == "POST" and self.path in VIEWER_PREVIEWS else self.role
 
     @property
     def changes(self) -> bool:
@@ -148,7 +148,7 @@ class Route(LocalValue, dict=True):
         return ChangeResponse if get_origin(found) is Change else found
 
 
-OPEN_PREVIEWS: Final = frozenset({
+VIEWER_PREVIEWS: Final = frozenset({
     "/v1/groups/{name}/start", "/v1/groups/{name}/stop", "/v1/groups/{name}/move",
     "/v1/nodes/{name}/drain", "/v1/nodes/{name}/resume", "/v1/nodes/{name}/stop", "/v1/nodes/{name}/restart",
     "/v1/changes",  # each of its changes needs the role of its own preview
@@ -193,20 +193,20 @@ _SINGLE_ROUTES: Final = (
     Route("POST", "/v1/users", Role.ADMINISTRATOR, user_handlers.issue_certificate, ("reason",)),
     _administrator_route("PUT", "/v1/users/{name}/password", user_handlers.set_password),
     Route("GET", "/v1/sessions", Role.ADMINISTRATOR, query_handler(sessions.list_sessions)),
-    _administrator_route("DELETE", "/v1/sessions/{name}", change_by(sessions.end_session)),
+    _administrator_route("DELETE", "/v1/sessions/{name}", command_handler(sessions.end_session)),
     Route("POST", SIGN_IN_LINK_PATH, Role.VIEWER, user_handlers.make_sign_in_link),
     _administrator_route("POST", "/v1/users/{name}/revoke", user_handlers.revoke_user),
     _read_route("/v1/cluster", threaded_handler(status.cluster_status)),
     _administrator_route("PATCH", "/v1/cluster", cluster_handlers.change_cluster),
-    _operator_route("/v1/cluster/resume-failover", change_by(cluster.resume_failover)),
-    _operator_route("/v1/cluster/maintenance", change_by(maintenance.maintain_cluster)),
-    _administrator_route("POST", "/v1/cluster/rename", change_by(cluster.rename_cluster)),
+    _operator_route("/v1/cluster/resume-failover", command_handler(cluster.resume_failover)),
+    _operator_route("/v1/cluster/maintenance", command_handler(maintenance.maintain_cluster)),
+    _administrator_route("POST", "/v1/cluster/rename", command_handler(cluster.rename_cluster)),
     _read_route("/v1/cluster/certificate", query_handler(certificate.show_certificate)),
     _administrator_route("PUT", "/v1/cluster/certificate", cluster_handlers.use_given_certificate),
-    _administrator_route("DELETE", "/v1/cluster/certificate", change_by(certificate.use_own_certificate)),
-    _administrator_route("POST", "/v1/cluster/upgrade-level", change_by(cluster.upgrade_level)),
+    _administrator_route("DELETE", "/v1/cluster/certificate", command_handler(certificate.use_own_certificate)),
+    _administrator_route("POST", "/v1/cluster/upgrade-level", command_handler(cluster.upgrade_level)),
     _administrator_route(
-        "POST", "/v1/cluster/replace-keys", change_by(replace_keys.replace_keys, replace_keys.keys_replaced)
+        "POST", "/v1/cluster/replace-keys", command_handler(replace_keys.replace_keys, replace_keys.keys_replaced)
     ),
     Route(
         "POST",
@@ -254,13 +254,14 @@ _SINGLE_ROUTES: Final = (
     _administrator_route(
         "PATCH",
         "/v1/nodes/{name}",
-        change_by(node_properties.change_node, lambda view, done: wait.node_vote_removed(node_of(view, done))),
+        command_handler(node_properties.change_node, lambda view, done: wait.node_vote_removed(node_of(view, done))),
     ),
-    _operator_route("/v1/nodes/{name}/pause", change_by(nodes.pause_node)),
-    _operator_route("/v1/nodes/{name}/resume", change_by(nodes.resume_node)),
-    _operator_route("/v1/nodes/{name}/maintenance", change_by(maintenance.maintain_node)),
+    _operator_route("/v1/nodes/{name}/pause", command_handler(nodes.pause_node)),
+    _operator_route("/v1/nodes/{name}/resume", command_handler(nodes.resume_node)),
+    _operator_route("/v1/nodes/{name}/maintenance", command_handler(maintenance.maintain_node)),
     _operator_route(
-        "/v1/nodes/{name}/drain", change_by(nodes.drain_node, lambda view, done: wait.node_drained(node_of(view, done)))
+        "/v1/nodes/{name}/drain",
+        command_handler(nodes.drain_node, lambda view, done: wait.node_drained(node_of(view, done))),
     ),
     _operator_route("/v1/nodes/{name}/stop", node_handlers.stop_node, runs_on_named_node=True),
     _operator_route(
@@ -268,23 +269,25 @@ _SINGLE_ROUTES: Final = (
     ),
     _operator_route(
         "/v1/nodes/{name}/upgrade",
-        change_by(upgrade_node.upgrade_node, lambda view, done: upgrade_node.node_upgraded(node_of(view, done))),
+        command_handler(upgrade_node.upgrade_node, lambda view, done: upgrade_node.node_upgraded(node_of(view, done))),
     ),
-    _operator_route("/v1/nodes/{name}/clear-quarantine", change_by(clear_quarantine)),
+    _operator_route("/v1/nodes/{name}/clear-quarantine", command_handler(clear_quarantine)),
     _operator_route("/v1/nodes/{name}/confirm-off", node_handlers.confirm_off),
     _administrator_route("POST", "/v1/nodes/{name}/fence", node_handlers.fence_node),
-    _administrator_route("POST", "/v1/nodes/{name}/rename", change_by(nodes.rename_node)),
+    _administrator_route("POST", "/v1/nodes/{name}/rename", command_handler(nodes.rename_node)),
     _administrator_route(
         "POST",
         "/v1/nodes/{name}/rebuild-member",
-        change_by(rebuild_member.rebuild_member, lambda view, done: rebuild_member.node_rebuilt(node_of(view, done))),
+        command_handler(
+            rebuild_member.rebuild_member, lambda view, done: rebuild_member.node_rebuilt(node_of(view, done))
+        ),
     ),
     _administrator_route("POST", "/v1/nodes/{name}/evict", node_handlers.evict_node),
     _read_route("/v1/fence", query_handler(fence_devices.list_devices)),
     _administrator_route("POST", "/v1/fence", cluster_handlers.create_device),
     _read_route("/v1/fence/{name}", query_handler(fence_devices.show_device)),
-    _administrator_route("PATCH", "/v1/fence/{name}", change_by(fence_devices.change_device)),
-    _administrator_route("DELETE", "/v1/fence/{name}", change_by(fence_devices.delete_device)),
+    _administrator_route("PATCH", "/v1/fence/{name}", command_handler(fence_devices.change_device)),
+    _administrator_route("DELETE", "/v1/fence/{name}", command_handler(fence_devices.delete_device)),
     Route("GET", "/v1/fence/{name}/test", Role.OPERATOR, query_handler(fence_devices.check_device)),
     Route(
         "GET",
@@ -302,68 +305,70 @@ _SINGLE_ROUTES: Final = (
         runs_on_named_node=True,
     ),
     _read_route("/v1/checks", query_handler(checks.list_checks)),
-    _administrator_route("POST", "/v1/checks", change_by(checks.create_check)),
+    _administrator_route("POST", "/v1/checks", command_handler(checks.create_check)),
     _read_route("/v1/checks/{name}", query_handler(checks.show_check)),
-    _administrator_route("PATCH", "/v1/checks/{name}", change_by(checks.change_check)),
-    _administrator_route("DELETE", "/v1/checks/{name}", change_by(checks.delete_check)),
+    _administrator_route("PATCH", "/v1/checks/{name}", command_handler(checks.change_check)),
+    _administrator_route("DELETE", "/v1/checks/{name}", command_handler(checks.delete_check)),
     _read_route("/v1/alerts", query_handler(alert_receivers.list_alerts)),
     _read_route("/v1/alert-receivers", query_handler(alert_receivers.list_receivers)),
     _administrator_route("POST", "/v1/alert-receivers", path_handlers.create_receiver),
     _read_route("/v1/alert-receivers/{name}", query_handler(alert_receivers.show_receiver)),
     _administrator_route("PATCH", "/v1/alert-receivers/{name}", path_handlers.change_receiver),
-    _administrator_route("DELETE", "/v1/alert-receivers/{name}", change_by(alert_receivers.delete_receiver)),
+    _administrator_route("DELETE", "/v1/alert-receivers/{name}", command_handler(alert_receivers.delete_receiver)),
     # Not GET: clients retry a GET if the response is lost, which would send the message twice.
     Route("POST", "/v1/alert-receivers/{name}/test", Role.OPERATOR, support_handlers.check_receiver),
-    _read_route("/v1/groups", paged_handler(objects.list_groups), *PART_PARAMETERS),
+    _read_route("/v1/groups", paged_handler(objects.list_groups), *PAGE_PARAMETERS),
     _read_route("/v1/places", threaded_handler(places.list_places)),
-    _administrator_route("POST", "/v1/groups", change_by(group.create_group)),
+    _administrator_route("POST", "/v1/groups", command_handler(group.create_group)),
     _read_route("/v1/groups/{name}", object_handlers.show_group, "all"),
-    _administrator_route("PATCH", "/v1/groups/{name}", change_by(group.change_group)),
-    _administrator_route("DELETE", "/v1/groups/{name}", change_by(group.delete_group), "with_resources"),
-    _administrator_route("POST", "/v1/groups/{name}/rename", change_by(group.rename_group)),
+    _administrator_route("PATCH", "/v1/groups/{name}", command_handler(group.change_group)),
+    _administrator_route("DELETE", "/v1/groups/{name}", command_handler(group.delete_group), "with_resources"),
+    _administrator_route("POST", "/v1/groups/{name}/rename", command_handler(group.rename_group)),
     _administrator_route("POST", "/v1/groups/{name}/destroy", group_handlers.destroy_group, "ignore_locked"),
     _read_route("/v1/groups/{name}/explanation", query_handler(explain.explain_group_view)),
     _operator_route("/v1/groups/{name}/start", group_handlers.start_group, "ignore_locked", "now", "to", "accept_loss"),
     _operator_route(
         "/v1/groups/{name}/stop",
-        change_by(group.group_offline, lambda _, done: wait.group_offline(done.id)),
+        command_handler(group.group_offline, lambda _, done: wait.group_offline(done.id)),
         "ignore_locked",
         "force",
     ),
     _operator_route(
         "/v1/groups/{name}/restart",
-        change_by(restart.restart_group, restart.restarted(wait.group_online), steady=True),
+        command_handler(restart.restart_group, restart.restarted(wait.group_online), steady=True),
         "ignore_locked",
     ),
-    _operator_route("/v1/groups/{name}/restart-replica", change_by(replicas.restart_replica, replicas.replica_is_back)),
+    _operator_route(
+        "/v1/groups/{name}/restart-replica", command_handler(replicas.restart_replica, replicas.replica_is_back)
+    ),
     _administrator_route(
-        "POST", "/v1/groups/{name}/rebuild-replica", change_by(replicas.rebuild_replica, replicas.replica_is_back)
+        "POST", "/v1/groups/{name}/rebuild-replica", command_handler(replicas.rebuild_replica, replicas.replica_is_back)
     ),
     _operator_route("/v1/groups/{name}/move", group_handlers.move_group, "ignore_locked"),
     _operator_route(
         "/v1/groups/{name}/cancel-move",
-        change_by(move.cancel_move, lambda _, done: wait.group_moved(done.id, done.operation, lambda _: True)),
+        command_handler(move.cancel_move, lambda _, done: wait.group_moved(done.id, done.operation, lambda _: True)),
     ),
-    _operator_route("/v1/groups/{name}/maintenance", change_by(maintenance.maintain_group)),
-    _administrator_route("PUT", "/v1/groups/{name}/dependency", change_by(group_sets.set_group_dependency)),
+    _operator_route("/v1/groups/{name}/maintenance", command_handler(maintenance.maintain_group)),
+    _administrator_route("PUT", "/v1/groups/{name}/dependency", command_handler(group_sets.set_group_dependency)),
     _read_route("/v1/fault-domains", query_handler(fault_domains.list_fault_domains)),
-    _administrator_route("POST", "/v1/fault-domains", change_by(fault_domains.create_fault_domain)),
-    _administrator_route("PUT", "/v1/fault-domains", change_by(fault_domains.import_fault_domains)),
-    _administrator_route("PATCH", "/v1/fault-domains/{name}", change_by(fault_domains.change_fault_domain)),
-    _administrator_route("DELETE", "/v1/fault-domains/{name}", change_by(fault_domains.delete_fault_domain)),
+    _administrator_route("POST", "/v1/fault-domains", command_handler(fault_domains.create_fault_domain)),
+    _administrator_route("PUT", "/v1/fault-domains", command_handler(fault_domains.import_fault_domains)),
+    _administrator_route("PATCH", "/v1/fault-domains/{name}", command_handler(fault_domains.change_fault_domain)),
+    _administrator_route("DELETE", "/v1/fault-domains/{name}", command_handler(fault_domains.delete_fault_domain)),
     _read_route("/v1/sets", query_handler(group_sets.list_sets)),
-    _administrator_route("POST", "/v1/sets", change_by(group_sets.create_set)),
+    _administrator_route("POST", "/v1/sets", command_handler(group_sets.create_set)),
     _read_route("/v1/sets/{name}", query_handler(group_sets.show_set)),
-    _administrator_route("PATCH", "/v1/sets/{name}", change_by(group_sets.change_set)),
-    _administrator_route("DELETE", "/v1/sets/{name}", change_by(group_sets.delete_set)),
-    _read_route("/v1/resources", paged_handler(objects.list_resources), *PART_PARAMETERS),
+    _administrator_route("PATCH", "/v1/sets/{name}", command_handler(group_sets.change_set)),
+    _administrator_route("DELETE", "/v1/sets/{name}", command_handler(group_sets.delete_set)),
+    _read_route("/v1/resources", paged_handler(objects.list_resources), *PAGE_PARAMETERS),
     _read_route("/v1/resource-types", group_handlers.list_types, "text"),
     _read_route("/v1/resource-types/{name}", group_handlers.show_type),
     _administrator_route("PUT", "/v1/resource-types/{name}", group_handlers.register_type),
     _administrator_route(
         "DELETE",
         "/v1/resource-types/{name}",
-        change_by(registered_types.unregister_type, lambda _, done: registered_types.nodes_know_type(done.id)),
+        command_handler(registered_types.unregister_type, lambda _, done: registered_types.nodes_know_type(done.id)),
     ),
     # An administrator can already run any program on every node, so these checks reveal nothing new.
     Route("POST", "/v1/can-run", Role.ADMINISTRATOR, can_run_handlers.can_run),
@@ -373,7 +378,9 @@ _SINGLE_ROUTES: Final = (
     _administrator_route("POST", "/v1/resources", group_handlers.create_resource, "ignore_agent"),
     Route("GET", "/v1/resources/{name}/log", Role.OPERATOR, support_handlers.resource_log, ("limit", "after")),
     _read_route("/v1/resources/{name}", object_handlers.show_resource, "all"),
-    _administrator_route("POST", "/v1/groups/{name}/adopt", change_by(adoption.adopt_data, adoption.data_adopted)),
+    _administrator_route(
+        "POST", "/v1/groups/{name}/adopt", command_handler(adoption.adopt_data, adoption.data_adopted)
+    ),
     Route(
         "POST",
         "/v1/nodes/{name}/database-job",
@@ -384,39 +391,43 @@ _SINGLE_ROUTES: Final = (
     _read_route("/v1/resources/{name}/runs", query_handler(job_runs.list_job_runs)),
     _read_route("/v1/resources/{name}/explanation", query_handler(explain.explain_resource_view)),
     _administrator_route("PATCH", "/v1/resources/{name}", group_handlers.change_resource, "ignore_agent"),
-    _administrator_route("DELETE", "/v1/resources/{name}", change_by(resource.delete_resource), "drop_dependencies"),
-    _administrator_route("POST", "/v1/resources/{name}/rename", change_by(resource.rename_resource)),
+    _administrator_route(
+        "DELETE", "/v1/resources/{name}", command_handler(resource.delete_resource), "drop_dependencies"
+    ),
+    _administrator_route("POST", "/v1/resources/{name}/rename", command_handler(resource.rename_resource)),
     _read_route("/v1/groups/{name}/dependencies", query_handler(dependency_changes.group_dependencies)),
     _read_route("/v1/resources/{name}/dependencies", query_handler(dependency_changes.show_dependencies)),
-    _administrator_route("POST", "/v1/resources/{name}/add-dependency", change_by(dependency_changes.add_dependency)),
     _administrator_route(
-        "POST", "/v1/resources/{name}/remove-dependency", change_by(dependency_changes.remove_dependency)
+        "POST", "/v1/resources/{name}/add-dependency", command_handler(dependency_changes.add_dependency)
+    ),
+    _administrator_route(
+        "POST", "/v1/resources/{name}/remove-dependency", command_handler(dependency_changes.remove_dependency)
     ),
     _read_route("/v1/resources/{name}/can-depend", cluster_handlers.can_depend, "on"),
     _read_route("/v1/resources/{name}/impact", query_handler(dependency_changes.show_impact)),
-    _administrator_route("POST", "/v1/resources/{name}/group", change_by(move_resource.move_to_group)),
-    _administrator_route("POST", "/v1/resources/{name}/copy", change_by(copy_resource.copy_resource)),
+    _administrator_route("POST", "/v1/resources/{name}/group", command_handler(move_resource.move_to_group)),
+    _administrator_route("POST", "/v1/resources/{name}/copy", command_handler(copy_resource.copy_resource)),
     _read_route("/v1/resources/{name}/checkpoints", query_handler(checkpoints.list_checkpoints)),
-    _administrator_route("POST", "/v1/resources/{name}/checkpoints", change_by(checkpoints.add_checkpoint)),
+    _administrator_route("POST", "/v1/resources/{name}/checkpoints", command_handler(checkpoints.add_checkpoint)),
     _administrator_route("DELETE", "/v1/resources/{name}/checkpoints", cluster_handlers.remove_checkpoint, "path"),
     _operator_route(
         "/v1/resources/{name}/start",
-        change_by(resource.resource_online, lambda _, done: wait.resource_online(done.id), steady=True),
+        command_handler(resource.resource_online, lambda _, done: wait.resource_online(done.id), steady=True),
         "ignore_locked",
     ),
     _operator_route(
         "/v1/resources/{name}/stop",
-        change_by(resource.resource_offline, lambda _, done: wait.resource_offline(done.id)),
+        command_handler(resource.resource_offline, lambda _, done: wait.resource_offline(done.id)),
         "ignore_locked",
     ),
     _operator_route(
         "/v1/resources/{name}/restart",
-        change_by(restart.restart_resource, restart.restarted(wait.resource_online), steady=True),
+        command_handler(restart.restart_resource, restart.restarted(wait.resource_online), steady=True),
         "ignore_locked",
     ),
     _operator_route(
         "/v1/resources/{name}/fail",
-        change_by(resource.resource_fail, lambda _, done: wait.resource_failed(done.id, done.operation)),
+        command_handler(resource.resource_fail, lambda _, done: wait.resource_failed(done.id, done.operation)),
     ),
     _operator_route("/v1/resources/{name}/maintenance", group_handlers.maintain_resource),
     _read_route("/v1/properties", cluster_handlers.list_properties, "kind", "object"),
@@ -426,8 +437,8 @@ _SINGLE_ROUTES: Final = (
     _administrator_route("PATCH", "/v1/quorum", cluster_handlers.set_quorum),
     _read_route("/v1/networks", query_handler(network_views.list_networks)),
     _read_route("/v1/networks/{name}", query_handler(network_views.show_network)),
-    _administrator_route("PATCH", "/v1/networks/{name}", change_by(networks.change_network)),
-    _administrator_route("POST", "/v1/networks/{name}/rename", change_by(networks.rename_network)),
+    _administrator_route("PATCH", "/v1/networks/{name}", command_handler(networks.change_network)),
+    _administrator_route("POST", "/v1/networks/{name}/rename", command_handler(networks.rename_network)),
     _read_route("/v1/validation", validation_handlers.validate_cluster),
     Route("POST", "/v1/validation/joining", Role.ADMINISTRATOR, validation_handlers.check_joining),
     Route("GET", "/v1/nodes/{name}/facts", Role.VIEWER, validation_handlers.node_facts, runs_on_named_node=True),
@@ -442,16 +453,16 @@ _SINGLE_ROUTES: Final = (
     Route("GET", "/v1/nodes/{name}/paths", Role.VIEWER, node_handlers.node_paths, runs_on_named_node=True),
     _read_route("/v1/interfaces", query_handler(network_views.list_interfaces)),
     _read_route("/v1/interfaces/{name}", query_handler(network_views.show_interface)),
-    _administrator_route("PATCH", "/v1/interfaces/{name}", change_by(networks.change_interface)),
+    _administrator_route("PATCH", "/v1/interfaces/{name}", command_handler(networks.change_interface)),
     _read_route("/v1/incidents", cluster_handlers.list_incidents, "group", "after", "limit"),
     _read_route("/v1/incidents/{name}", query_handler(incidents.show_incident)),
-    _operator_route("/v1/incidents/{name}/notes", change_by(incident_notes.add_note)),
+    _operator_route("/v1/incidents/{name}/notes", command_handler(incident_notes.add_note)),
     _read_route("/v1/drills", query_handler(drills.list_drills)),
     _administrator_route("POST", "/v1/drills", drill_handlers.start_drill),
-    _administrator_route("POST", "/v1/drills/{name}/stop", change_by(drills.stop_drill)),
+    _administrator_route("POST", "/v1/drills/{name}/stop", command_handler(drills.stop_drill)),
     _read_route("/v1/availability", cluster_handlers.list_availability, "month"),
     _read_route("/v1/operations", query_handler(operations.list_operations)),
-    _operator_route("/v1/operations/{name}/cancel", change_by(operations.cancel_operation)),
+    _operator_route("/v1/operations/{name}/cancel", command_handler(operations.cancel_operation)),
     _read_route(HISTORY_PATH, backup_handlers.list_history, "object", "text", "after", "limit"),
     _worker_route("/v1/history/diff", backup_handlers.show_difference, "since", "until", "object"),
     _worker_route("/v1/history/{name}", query_handler(past_changes.show_change)),

@@ -37,7 +37,7 @@ from quorate.wire.console_connection import session_text
 
 BEARER: Final = "Bearer "
 SECRET_BYTES: Final = 32
-MIN_PASSWORD: Final = 12
+MIN_PASSWORD_LENGTH: Final = 12
 MAX_WAITING: Final = 20
 """Maximum number of sign-ins that wait for a password check."""
 MAX_LINKS: Final = 30
@@ -46,20 +46,20 @@ SIMULTANEOUS_CHECKS: Final = 2
 """Each check takes 19 MiB of memory and much CPU time."""
 FREE_ATTEMPTS: Final = 3
 """Failed attempts from one address before the backoff starts."""
-LONGEST_DELAY_S: Final = 60
-FORGET_S: Final = 3600.0
+MAX_DELAY_S: Final = 60
+FAILURE_TTL_S: Final = 3600.0
 """An address's failed attempts expire this many seconds after the last one."""
-REMEMBERED_SOURCES: Final = 1000
+MAX_SOURCES: Final = 1000
 
 
-class SignIns:
+class SessionManager:
     """Manages sign-ins and sessions on one node."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._wrong, self._lines = WrongPasswords(), LineLimit()
+        self._backoff, self._lines = SignInBackoff(), LineLimit()
         self._links = LineLimit(MAX_LINKS)
-        self._only_here: dict[str, SignedIn] = {}
+        self._local_sessions: dict[str, SignedIn] = {}
         """Sessions started while the cluster had no majority. They are read-only, and valid only as long as the
         password."""
         self._waiting = 0
@@ -71,13 +71,13 @@ class SignIns:
         own, now_s = _session_of(request), self._context.wall_time_s()
         view = self._context.view
         known = view.sessions.get(own)
-        person = sessions.caller_of_session(view, known.record if known else self._only_here.get(own), now_s)
-        if person is not None and known is not None and (later := sessions.extended(known.record, now_s)) is not None:
+        user = sessions.caller_of_session(view, known.record if known else self._local_sessions.get(own), now_s)
+        if user is not None and known is not None and (later := sessions.extended(known.record, now_s)) is not None:
             key = keys.SESSION + own
             task = start_task(self._extend(key, guard(key, known), later), "longer session")
             self._extensions.add(task)
             task.add_done_callback(self._extensions.discard)
-        return person
+        return user
 
     def count_link(self, caller: Caller) -> None:
         """Count a request for a sign-in link. Raises Refused if the caller exceeds the rate limit."""
@@ -98,7 +98,7 @@ class SignIns:
                 lambda view, change_context: sessions.redeem_link(view, code, own, request.source, change_context),
                 new_change_context(self._context, "", ""),
             )
-            return self._begun(session, begun, "link")
+            return self._report_sign_in(session, begun, "link")
         password = await self._check_password(request)
         name, credential = password.name, password_credential(password)
         begun = sessions.new_session(name, password.role, credential, request.source, self._context.wall_time_s())
@@ -111,15 +111,15 @@ class SignIns:
         except (TemporarilyRefused, ChangeOutcomeUnknown):
             reading = sessions.new_session(name, "viewer", credential, request.source, begun.began_s)
             valid = valid_credentials(self._context.view, reading.began_s)
-            for unneeded in sessions.unneeded_sessions(self._only_here, reading, valid):
-                del self._only_here[unneeded]
-            self._only_here[own] = reading
-            return self._begun(session, reading, "password", only_here=True)
-        return self._begun(session, begun, "password")
+            for unneeded in sessions.unneeded_sessions(self._local_sessions, reading, valid):
+                del self._local_sessions[unneeded]
+            self._local_sessions[own] = reading
+            return self._report_sign_in(session, reading, "password", only_here=True)
+        return self._report_sign_in(session, begun, "password")
 
-    def _begun(self, session: str, begun: SignedIn, way: str, *, only_here: bool = False) -> SignInResponse:
+    def _report_sign_in(self, session: str, begun: SignedIn, method: str, *, only_here: bool = False) -> SignInResponse:
         """Log the sign-in and return its response."""
-        self._log("info", "signed in", begun.name, source=begun.source, role=begun.role, way=way)
+        self._log("info", "signed in", begun.name, source=begun.source, role=begun.role, way=method)
         return SignInResponse(
             session=session, name=begun.name, role=begun.role, ends_s=begun.until_s, only_here=only_here
         )
@@ -131,7 +131,7 @@ class SignIns:
     async def sign_out(self, request: Request) -> None:
         """End the session whose token this console request carries."""
         own = _session_of(request)
-        self._only_here.pop(own, None)
+        self._local_sessions.pop(own, None)
         if own in self._context.view.sessions:
             await execute(
                 self._context,
@@ -141,13 +141,13 @@ class SignIns:
 
     async def _check_password(self, request: SignInRequest) -> Password:
         """Verify the password and return its record. Raises Refused."""
-        self._demand_patience(request.source)
+        self._check_backoff(request.source)
         if self._waiting >= MAX_WAITING:
             raise Refused([error("sign_in_delayed", where="password", seconds=1)])
         self._waiting += 1
         try:
             async with self._checks:
-                self._demand_patience(request.source)  # other attempts from this address may have failed
+                self._check_backoff(request.source)  # other attempts from this address may have failed
                 known = self._context.view.passwords.get(request.name.casefold())
                 expected = known.record.hash if known is not None else DUMMY_HASH
                 is_right = await in_thread(verify_password, request.password, expected)
@@ -156,14 +156,14 @@ class SignIns:
         # Do not log an unknown name: it is often a password typed into the wrong field.
         name = known.record.name if known is not None else ""
         if known is not None and is_right:
-            self._wrong.forgive(request.source, name)
+            self._backoff.reset(request.source, name)
             return known.record
-        self._wrong.add(request.source, name, boot_time_s())
+        self._backoff.add(request.source, name, boot_time_s())
         self._log("warning", "wrong password", name or "(unknown name)", source=request.source)
         raise Refused([error("sign_in_refused", where="password")])
 
-    def _demand_patience(self, source: str) -> None:
-        if left_s := self._wrong.wait_s(source, boot_time_s()):
+    def _check_backoff(self, source: str) -> None:
+        if left_s := self._backoff.wait_s(source, boot_time_s()):
             raise Refused([error("sign_in_delayed", where="password", seconds=int(left_s) + 1)])
 
     async def _extend(self, key: str, unchanged: object, later: SignedIn) -> None:
@@ -179,14 +179,14 @@ def _session_of(request: Request) -> str:
     return sessions.hash_of(header.removeprefix(BEARER)) if header.startswith(BEARER) else ""
 
 
-async def hashed(password: str) -> str:
+async def hash_new_password(password: str) -> str:
     """Return the hash of a new password. Raises Refused if the password is too short."""
-    if len(password) < MIN_PASSWORD:
-        raise Refused([error("password_short", where="password", least=MIN_PASSWORD)])
+    if len(password) < MIN_PASSWORD_LENGTH:
+        raise Refused([error("password_short", where="password", least=MIN_PASSWORD_LENGTH)])
     return await in_thread(hash_password, password)
 
 
-class WrongPasswords:
+class SignInBackoff:
     """Applies exponential backoff to sign-ins from an address that has sent wrong passwords.
 
     A name alone is never blocked, or anyone could lock out an administrator. Times come from a monotonic clock.
@@ -200,19 +200,19 @@ class WrongPasswords:
         """Return how many seconds an address must still wait. Its failures for all names count together."""
         by_name, last_s = self._by_source.get(source, (Counter[str](), now_s))
         beyond = by_name.total() - FREE_ATTEMPTS
-        return max(last_s + min(1 << beyond, LONGEST_DELAY_S) - now_s, 0.0) if beyond > 0 else 0.0
+        return max(last_s + min(1 << beyond, MAX_DELAY_S) - now_s, 0.0) if beyond > 0 else 0.0
 
     def add(self, source: str, name: str, now_s: float) -> None:
         """Record a failed attempt. `name` is empty if there is no such user."""
         by_name, last_s = self._by_source.pop(source, (Counter[str](), now_s))
-        if now_s - last_s >= FORGET_S:
+        if now_s - last_s >= FAILURE_TTL_S:
             by_name.clear()
         by_name[name] += 1
         self._by_source[source] = by_name, now_s
-        if len(self._by_source) > REMEMBERED_SOURCES:
+        if len(self._by_source) > MAX_SOURCES:
             del self._by_source[next(iter(self._by_source))]
 
-    def forgive(self, source: str, name: str) -> None:
+    def reset(self, source: str, name: str) -> None:
         """Clear one name's failed attempts after a successful sign-in. Those for other names still count."""
         if source in self._by_source:
             del self._by_source[source][0][name]

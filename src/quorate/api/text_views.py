@@ -52,7 +52,7 @@ def check_length(path: str, view: ClusterView, limit: int | None) -> None:
         raise _too_long()
 
 
-def text_of(value: Value, width: int) -> bytes:
+def render_text(value: Value, width: int) -> bytes:
     """Render a view as text. Raise Refused if it has no text form or is too long."""
     from quorate.output.render import coloured_text, plain_lines
     from quorate.output.views import NoPage, page_of

@@ -8,10 +8,10 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.api.call import Call
-from quorate.api.inputs import read_body, shown_problems
+from quorate.api.inputs import read_body, truncate_problems
 from quorate.api.openapi.document import openapi
 from quorate.api.routes import ROUTES
-from quorate.api.text_views import text_of
+from quorate.api.text_views import render_text
 from quorate.control.execution.access import Caller
 from quorate.control.execution.caller_context import context_for
 from quorate.control.execution.change import ChangeResult
@@ -47,8 +47,8 @@ def respond(context: Context, request: RawRequest) -> bytes:
     try:
         result = asyncio.run(_handle(context, request))
     except Refused as refused:
-        raise Refused(shown_problems(refused.problems)) from None
-    return encode_all_fields(result) if request.text_width is None else text_of(result, request.text_width)
+        raise Refused(truncate_problems(refused.problems)) from None
+    return encode_all_fields(result) if request.text_width is None else render_text(result, request.text_width)
 
 
 async def _handle(context: Context, request: RawRequest) -> Value:

@@ -20,7 +20,7 @@ from quorate.adapters import pki
 from quorate.adapters.etcd.peers import parse_peer_response
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
-from quorate.api.listeners.unidentified_connections import MAX_UNIDENTIFIED_PER_SOURCE
+from quorate.api.listeners.unidentified_connections import MAX_UNAUTHENTICATED_PER_SOURCE
 from quorate.certificates import read_certificate
 from quorate.control.cluster.users import WARN_DAYS
 from quorate.core.quorum.member_age import RESPONSE_TIMEOUT_S, OlderLog, StartLater
@@ -110,7 +110,7 @@ async def test_oldest_connection_is_closed_if_one_machine_opens_too_many(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("quorate.api.listeners.unidentified_connections.HANDSHAKE_TIMEOUT_S", 60.0)
-    async with connections(joined(tmp_path), MAX_UNIDENTIFIED_PER_SOURCE + 1) as readers:
+    async with connections(joined(tmp_path), MAX_UNAUTHENTICATED_PER_SOURCE + 1) as readers:
         await ended(readers[0])
         assert not any(reader.at_eof() for reader in readers[1:])
 

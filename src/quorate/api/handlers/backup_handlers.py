@@ -39,7 +39,7 @@ async def list_history(call: Call[NoInput]) -> PastChanges:
     With `text`, list only changes whose author, object, reason or values contain all of its words.
     """
     about, text = call.query.get("object", ""), call.query.get("text", "")
-    return await history_reading.list_history(call.context, call.part, about, text)
+    return await history_reading.list_history(call.context, call.page, about, text)
 
 
 async def show_difference(call: Call[NoInput]) -> Difference:

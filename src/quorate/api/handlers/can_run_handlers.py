@@ -92,12 +92,12 @@ async def _query_nodes(
         except Damaged:
             return None
 
-    limits_s = (
+    timeouts_s = (
         (LONG_PREFLIGHT_TIMEOUT_S, LONG_PREFLIGHT_TIMEOUT_S)
         if preflight.is_patient
         else (FIRST_RESPONSE_TIMEOUT_S, OTHERS_TIMEOUT_S)
     )
-    return await _gather_responses({node.node: query(node) for node in nodes}, *limits_s)
+    return await _gather_responses({node.node: query(node) for node in nodes}, *timeouts_s)
 
 
 async def check_unit(call: Call[Any], new: CanRunRequest, violations: Sequence[Problem] = ()) -> Sequence[Problem]:

@@ -82,7 +82,9 @@ async def stop_cluster(call: Call[NoInput]) -> ChangeResponse:
     A waiting caller gets the response when all nodes have left. If the responding node must exit earlier, the response
     lists the nodes that are still up.
     """
-    return _with_who_is_up(call.context, await call.run_change(cluster_stop.stop_cluster, cluster_stop.all_nodes_left))
+    return _with_nodes_still_up(
+        call.context, await call.run_change(cluster_stop.stop_cluster, cluster_stop.all_nodes_left)
+    )
 
 
 async def destroy_cluster(call: Call[DestroyRequest]) -> ChangeResponse:
@@ -91,10 +93,10 @@ async def destroy_cluster(call: Call[DestroyRequest]) -> ChangeResponse:
     def destroy(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
         return cluster_stop.destroy_cluster(view, call.body, change_context)
 
-    return _with_who_is_up(call.context, await call.run_change(destroy, cluster_stop.all_nodes_left))
+    return _with_nodes_still_up(call.context, await call.run_change(destroy, cluster_stop.all_nodes_left))
 
 
-def _with_who_is_up(context: Context, changed: ChangeResponse) -> ChangeResponse:
+def _with_nodes_still_up(context: Context, changed: ChangeResponse) -> ChangeResponse:
     """Add the nodes that are still up to the response, if the wait timed out."""
     return replace(changed, problems=cluster_stop.still_up(context.view)) if changed.outcome == "pending" else changed
 
@@ -119,7 +121,7 @@ async def set_quorum(call: Call[QuorumRequest]) -> ChangeResponse:
 
 async def list_incidents(call: Call[NoInput]) -> IncidentList:
     """List incidents (failures that moved groups), newest first."""
-    return incidents.list_incidents(call.context, call.part, call.query.get("group", ""))
+    return incidents.list_incidents(call.context, call.page, call.query.get("group", ""))
 
 
 async def list_availability(call: Call[NoInput]) -> AvailabilityList:

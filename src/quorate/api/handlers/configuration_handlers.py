@@ -15,7 +15,7 @@ from quorate.api.handlers.can_run_handlers import (
     find_already_running,
 )
 from quorate.api.handlers.configuration_input import read_configuration
-from quorate.api.inputs import shown_problems
+from quorate.api.inputs import truncate_problems
 from quorate.control.configuration.apply import apply_configuration, compare_configuration, type_violations
 from quorate.control.configuration.commands import FileInput
 from quorate.control.configuration.present import current_configuration, desired_state, secret_notes
@@ -71,7 +71,7 @@ async def compare_file(call: Call[ConfigurationRequest]) -> ConfigurationDiffere
     if content.problems:
         raise Refused(_with_lines(content, content.problems))
     objects, problems = compare_configuration(call.context.view, wanted, call.step_context())
-    shown = shown_problems(_with_lines(content, problems))
+    shown = truncate_problems(_with_lines(content, problems))
     return ConfigurationDifference(as_of=as_of(call.context), objects=objects, problems=shown)
 
 

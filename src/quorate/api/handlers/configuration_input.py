@@ -49,7 +49,7 @@ def read_configuration(text: str) -> tuple[Configuration, FileContent]:
         "fence_devices": {
             name: device
             for name, entry, path in reader.maps(data.get("fence_devices"), "fence_devices")
-            if (device := reader.entry(FenceDeviceEntry, _with_texts(entry), path)) is not None
+            if (device := reader.entry(FenceDeviceEntry, _normalize_device(entry), path)) is not None
         },
         "alert_receivers": reader.entries(AlertReceiverEntry, data.get("alert_receivers"), "alert_receivers"),
         "cluster": reader.settings(data.get("cluster") or {}, "cluster"),
@@ -61,8 +61,8 @@ def read_configuration(text: str) -> tuple[Configuration, FileContent]:
         },
     }
     rest = {name: value for name, value in data.items() if name not in sections}
-    marked = Configuration(managed_by=str(data.get("managed_by") or ""))  # keep the label despite unknown sections
-    made = replace(reader.entry(Configuration, rest, "") or marked, **sections)
+    labeled = Configuration(managed_by=str(data.get("managed_by") or ""))  # keep the label despite unknown sections
+    made = replace(reader.entry(Configuration, rest, "") or labeled, **sections)
     content.problems += reader.problems
     return made, content
 
@@ -127,7 +127,7 @@ class _Reader:
         self.problems.append(error("file_value_unusable", where=path, name=name, expected=expected))
 
 
-def _with_texts(entry: dict[str, Any]) -> dict[str, Any]:
+def _normalize_device(entry: dict[str, Any]) -> dict[str, Any]:
     """Convert a fence device's plugs and parameters to strings, because users write numbers unquoted.
 
     Also parse durations that have units.

@@ -36,8 +36,8 @@ async def _check_drill(call: Call[NewDrill]) -> list[Problem]:
     context = call.context
     current, wall_s = context.view.copy_with_writes(()), context.wall_time_s()
     drill = drills.requested_drill(current, call.body, call.change_context())
-    return await call.worker.run(_judge, current, drill, wall_s)
+    return await call.worker.run(_find_violations, current, drill, wall_s)
 
 
-def _judge(view: ClusterView, drill: Drill, wall_s: float) -> list[Problem]:
+def _find_violations(view: ClusterView, drill: Drill, wall_s: float) -> list[Problem]:
     return drill_violations(view, drill, decision_time_at(view, wall_s, {}))

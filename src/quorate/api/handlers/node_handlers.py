@@ -81,13 +81,13 @@ async def fence_node(call: Call[NoInput]) -> ChangeResponse:
     context = call.context
     node = require(find_node, context.view, call.name)
     is_repeated = call.committed is not None  # the machine may have rebooted since
-    noted = await call.run_change(
+    recorded = await call.run_change(
         lambda view, change_context: fencing.record_request(view, call.name, context.node, change_context)
     )
     if call.is_preview or is_repeated:
-        return noted
+        return recorded
     problems = await fencing.call_devices(context, node)
-    return replace(noted, outcome="failed" if problems else "done", problems=problems)
+    return replace(recorded, outcome="failed" if problems else "done", problems=problems)
 
 
 async def evict_node(call: Call[EvictRequest]) -> ChangeResponse:

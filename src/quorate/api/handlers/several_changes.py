@@ -82,7 +82,7 @@ class _Part(LocalValue):
     """The group named in the request's path, if any."""
 
 
-class _NotedCall(Call[Any]):
+class _BatchedCall(Call[Any]):
     """A request whose change is collected for the batch instead of being committed."""
 
     parts: list[_Part] = []
@@ -113,14 +113,14 @@ def batch_handler(routes: Iterable[SingleRoute]) -> Callable[[Call[SeveralChange
             await asyncio.sleep(0)  # do not block the event loop for a hundred changes
             try:
                 _require_untouched_resource(call.context.view, request, changed)
-                parts += await _note(call, route, path, request)
+                parts += await _collect(call, route, path, request)
             except Refused as refused:
                 problems += _at(number, refused.problems)
         if problems:
             raise Refused(problems)
         done = list[ChangeResult]()
         return await call.run_change(
-            lambda view, change_context: _combined(view, change_context, parts, call.body.title, done),
+            lambda view, change_context: _combine(view, change_context, parts, call.body.title, done),
             lambda view, _: _all_met(view, parts, done),
         )
 
@@ -147,7 +147,7 @@ def _require_untouched_resource(view: ClusterView, request: ChangeRequest, chang
 def _route_of(known: Iterable[SingleRoute], request: ChangeRequest) -> tuple[SingleRoute | None, dict[str, str]]:
     """Return a request's route and path parameters."""
     for route in known:
-        if route.method == request.method and (names := _names_in(route.path, request.path)) is not None:
+        if route.method == request.method and (names := _match_path(route.path, request.path)) is not None:
             return route, names
     return None, {}
 
@@ -165,7 +165,7 @@ def _require_roles(call: Call[SeveralChanges], routes: Iterable[SingleRoute | No
         raise Refused(problems)
 
 
-async def _note(
+async def _collect(
     call: Call[SeveralChanges], route: SingleRoute | None, path: dict[str, str], request: ChangeRequest
 ) -> list[_Part]:
     """Return the change that a request would make. Raises Refused."""
@@ -176,13 +176,13 @@ async def _note(
     passed = {"reason", "preview", "ignore_agent"}.intersection(route.query)
     query = {name: value for name, value in call.query.items() if name in passed}
     body = read_fields(request.body, route.input_type)
-    noted = _NotedCall(call.context, call.caller, path, query, body, call.query_node)
-    await route.handler(noted)
+    batched = _BatchedCall(call.context, call.caller, path, query, body, call.query_node)
+    await route.handler(batched)
     group = next(iter(path.values()), "") if route.path.startswith("/v1/groups/") else ""
-    return [replace(part, group=group) for part in noted.parts]
+    return [replace(part, group=group) for part in batched.parts]
 
 
-def _names_in(pattern: str, path: str) -> dict[str, str] | None:
+def _match_path(pattern: str, path: str) -> dict[str, str] | None:
     """Return the path parameters, or None if `path` does not match `pattern`."""
     wanted = pattern.split("/")
     given = path.split("/", len(wanted))
@@ -194,7 +194,7 @@ def _names_in(pattern: str, path: str) -> dict[str, str] | None:
     return {one.strip("{}"): unquote(other) for one, other in pairs if one.startswith("{")}
 
 
-def _combined(
+def _combine(
     view: ClusterView, change_context: ChangeContext, parts: list[_Part], title: str, done: list[ChangeResult]
 ) -> Change[ChangeResult]:
     """Combine the parts into one transaction. `done` receives the result of each part."""

@@ -16,7 +16,7 @@ from quorate.model.resources.copies import instance_node, stored_id
 from quorate.schema.alerts import AlertTest
 from quorate.schema.support import LogPart, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
 
-USUAL_LINES: Final = 30
+DEFAULT_LINES: Final = 30
 LOG_TIMEOUT_S: Final = 6.0
 """Timeout for another node's log lines. That node may have to start its worker process first."""
 OWN_LOG_TIMEOUT_S: Final = 15.0
@@ -45,7 +45,7 @@ async def resource_log(call: Call[NoInput]) -> ResourceLog:
     """
     context, view = call.context, call.context.view
     named = require(find_instance_resource, view, call.name).id
-    resource, limit = stored_id(named), read_limit(call.query.get("limit")) or USUAL_LINES
+    resource, limit = stored_id(named), read_limit(call.query.get("limit")) or DEFAULT_LINES
     pairs = (one.partition(":") for one in call.query.get("after", "").split(","))
     after_us = {whole_number(node): whole_number(at_us) or 0 for node, _, at_us in pairs}
 

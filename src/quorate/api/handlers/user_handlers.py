@@ -6,7 +6,7 @@ import contextlib
 import secrets
 
 from quorate.api.call import Call, NoInput
-from quorate.api.sign_in import SECRET_BYTES, hashed
+from quorate.api.sign_in import SECRET_BYTES, hash_new_password
 from quorate.control.cluster import sessions, users
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import MAX_ATTEMPTS, ChangeOutcomeUnknown, TemporarilyRefused, execute
@@ -34,7 +34,7 @@ async def issue_certificate(call: Call[UserCertificateRequest]) -> IssuedCertifi
         lambda view, change_context: users.issue_certificate(view, call.body, key_hash, change_context),
         call.change_context(),
     )
-    return _signed(call.context, record, request)
+    return _sign_certificate(call.context, record, request)
 
 
 async def renew_own_certificate(call: Call[CertificateRenewalRequest]) -> IssuedCertificate:
@@ -46,12 +46,12 @@ async def renew_own_certificate(call: Call[CertificateRenewalRequest]) -> Issued
         lambda view, change_context: users.renew_certificate(view, call.caller, key_hash, change_context),
         call.change_context(),
     )
-    return _signed(call.context, record, request)
+    return _sign_certificate(call.context, record, request)
 
 
 async def set_password(call: Call[PasswordRequest]) -> ChangeResponse:
     """Set a user's password and role for the console."""
-    hashed_password = await hashed(call.body.password)
+    hashed_password = await hash_new_password(call.body.password)
     return await call.run_change(
         lambda view, change_context: sessions.set_password(
             view, call.name, call.body.role, hashed_password, change_context
@@ -92,7 +92,7 @@ def _console_addresses(context: Context) -> tuple[str, ...]:
     return tuple(f"https://{f'[{host}]' if ':' in host else host}:{port}" for host in hosts) if port else ()
 
 
-def _signed(context: Context, record: UserCertificate, request: str) -> IssuedCertificate:
+def _sign_certificate(context: Context, record: UserCertificate, request: str) -> IssuedCertificate:
     view = context.view
     certificate, ca = context.signer.user_certificate(request, record.name, record.expires_s)
     return IssuedCertificate(

@@ -19,7 +19,7 @@ from quorate.model.nodes import NodeSpec
 from quorate.schema.probes import JoiningCheck, JoiningResponse, ProbePlan, SentProbes
 from quorate.schema.validation import MachineFacts, ValidationReport
 
-OWN_MEMBER_S = 7.0
+LOCAL_ETCD_WAIT_S = 7.0
 """Seconds that a validation waits for this node's etcd member, which may have just started."""
 REMOTE_ETCD_WAIT_S = 1.0
 """The same wait on other nodes. Their whole response must arrive within `app.ASK_LIMIT_S`."""
@@ -50,7 +50,7 @@ async def validate_cluster(call: Call[NoInput]) -> ValidationReport:
 
     others, own_name = others_up(context), node_name(context.view, context.node)
     own, paths, responses = await asyncio.gather(
-        context.machine_facts(OWN_MEMBER_S), list_paths(call), asyncio.gather(*map(query, others))
+        context.machine_facts(LOCAL_ETCD_WAIT_S), list_paths(call), asyncio.gather(*map(query, others))
     )
     clocks_s[own_name] = 0.0
     found = {own_name: own} | {node.name: facts for node, facts in zip(others, responses, strict=True)}

@@ -16,21 +16,21 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from quorate.api.listeners.identity import user_of
+from quorate.api.listeners.identity import peer_uid
 from quorate.api.listeners.unidentified_connections import (
-    UnidentifiedConnections,
+    UnauthenticatedConnections,
     abort,
     serve_tls,
     stop_listening,
+    stream_protocol_factory,
     tcp_listener,
-    with_streams,
 )
 from quorate.model.base import MutableState
 from quorate.wire.console_connection import connection_name
 
 MAX_CONNECTIONS: Final = 500
 """Maximum concurrent browser connections on this node."""
-MAX_FROM_ADDRESS: Final = 60
+MAX_PER_ADDRESS: Final = 60
 """Maximum connections from one address, which several users may share.
 
 Above the limit, the longest-idle connection is closed. An open page gets a keepalive every second, so clients that
@@ -41,7 +41,7 @@ START_TIMEOUT_S: Final = 15.0
 START_CHECK_INTERVAL_S: Final = 0.05
 
 
-class _Passed(MutableState, eq=False):
+class _ProxiedConnection(MutableState, eq=False):
     address: str
     browser: asyncio.StreamWriter
     active_s: float
@@ -58,12 +58,12 @@ class ConsoleProxy:
         self._console, self._user_id, self._start_console = console, user_id, start_console
         self.start_has_failed = False
         """True if the last browser timed out waiting for the console."""
-        self._passed = set[_Passed]()
+        self._proxied = set[_ProxiedConnection]()
         self._servers: dict[tuple[str, int], asyncio.Server] = {}
         self._certificates: dict[tuple[str, int], ssl.SSLContext] = {}
         self._connections = set[asyncio.Task[None]]()
         self._numbers = itertools.count()
-        self._unidentified = UnidentifiedConnections(lambda: ())
+        self._unidentified = UnauthenticatedConnections(lambda: ())
 
     async def listen(self, endpoint: tuple[str, int], certificate: Path, key: Path) -> None:
         """Listen on an endpoint with this certificate, or replace its certificate. Raises OSError."""
@@ -76,8 +76,8 @@ class ConsoleProxy:
             connection.context = self._certificates[endpoint]
 
         context.sni_callback = use_newest
-        listener = tcp_listener(*endpoint, self._unidentified, before_address_exists=True)
-        self._servers[endpoint] = await serve_tls(listener, context, with_streams(self._pass_on))
+        listener = tcp_listener(*endpoint, self._unidentified, freebind=True)
+        self._servers[endpoint] = await serve_tls(listener, context, stream_protocol_factory(self._proxy))
 
     async def stop(self) -> None:
         """Close all listeners and connections."""
@@ -88,26 +88,26 @@ class ConsoleProxy:
             await asyncio.wait(self._connections)
         await self._unidentified.close_all()
 
-    async def _pass_on(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _proxy(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         task = asyncio.current_task()
         assert task is not None
-        self._unidentified.identified(writer.get_extra_info("socket").fileno())
+        self._unidentified.untrack(writer.get_extra_info("socket").fileno())
         self._connections.add(task)
         console: asyncio.StreamWriter | None = None
         address, port, *_ = writer.get_extra_info("peername") or ("", 0)
         self._make_room(address)
-        passed = _Passed(address, writer, asyncio.get_running_loop().time())
-        self._passed.add(passed)
+        proxied = _ProxiedConnection(address, writer, asyncio.get_running_loop().time())
+        self._proxied.add(proxied)
         try:
             responses, console = await self._connect(address, port)
             async with asyncio.TaskGroup() as both:
-                both.create_task(_copy(reader, console, passed))
-                both.create_task(_copy(responses, writer, passed))
+                both.create_task(_copy(reader, console, proxied))
+                both.create_task(_copy(responses, writer, proxied))
         except* OSError:
             pass  # one side disconnected, and the other is closed below
         finally:
             self._connections.discard(task)
-            self._passed.discard(passed)
+            self._proxied.discard(proxied)
             for one in filter(None, (writer, console)):
                 abort(one)
             if (problem := reader.exception()) is not None:
@@ -115,11 +115,11 @@ class ConsoleProxy:
 
     def _make_room(self, address: str) -> None:
         """Close the longest-idle connection if there are too many."""
-        same = [one for one in self._passed if one.address == address]
-        crowd = same if len(same) >= MAX_FROM_ADDRESS else self._passed if len(self._passed) >= MAX_CONNECTIONS else ()
+        same = [one for one in self._proxied if one.address == address]
+        crowd = same if len(same) >= MAX_PER_ADDRESS else self._proxied if len(self._proxied) >= MAX_CONNECTIONS else ()
         if crowd:
             oldest = min(crowd, key=lambda one: one.active_s)
-            self._passed.discard(oldest)
+            self._proxied.discard(oldest)
             abort(oldest.browser)
 
     async def _connect(self, address: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
@@ -148,7 +148,7 @@ class ConsoleProxy:
             link.bind(connection_name(address, port, next(self._numbers)))
             await asyncio.get_running_loop().sock_connect(link, str(self._console))
             # The console's user owns the directory, and could redirect this connection to a socket that trusts root.
-            if user_of(link) != self._user_id:
+            if peer_uid(link) != self._user_id:
                 raise PermissionError("another program listens at the socket of the console")
         except OSError:
             link.close()
@@ -156,10 +156,10 @@ class ConsoleProxy:
         return await asyncio.open_unix_connection(sock=link)
 
 
-async def _copy(source: asyncio.StreamReader, target: asyncio.StreamWriter, passed: _Passed) -> None:
+async def _copy(source: asyncio.StreamReader, target: asyncio.StreamWriter, proxied: _ProxiedConnection) -> None:
     """Relay all bytes in one direction, then the EOF."""
     while data := await source.read(CHUNK_BYTES):
-        passed.active_s = asyncio.get_running_loop().time()
+        proxied.active_s = asyncio.get_running_loop().time()
         target.write(data)
         await target.drain()
     with contextlib.suppress(OSError):

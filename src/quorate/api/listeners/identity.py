@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.http_connection import TimedProtocol
-from quorate.api.listeners.unidentified_connections import UnidentifiedConnections
+from quorate.api.listeners.unidentified_connections import UnauthenticatedConnections
 from quorate.certificates import read_certificate
 from quorate.control.execution.access import CONSOLE, UNKNOWN_CALLER, Caller, local_caller
 from quorate.model.base import LocalValue
@@ -62,7 +62,7 @@ def server_context(paths: TlsPaths) -> ssl.SSLContext:
     return context
 
 
-def user_of(connection: socket.socket) -> int:
+def peer_uid(connection: socket.socket) -> int:
     """Return the UID of a Unix socket's peer. Raises OSError."""
     packed = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i"))
     _, user_id, _ = struct.unpack("3i", packed)
@@ -74,12 +74,12 @@ class CallerProtocol(TimedProtocol):
 
     caller_with_key: Callable[[str], Caller] | None = None
     """Looks up a caller by the SHA-256 of its public key."""
-    unidentified: UnidentifiedConnections | None = None
+    unauthenticated: UnauthenticatedConnections | None = None
     from_console = False
     """True if only this node's console can open this connection."""
     request_limit_s = 120.0
     """A request can contain a whole backup."""
-    _unidentified_limit: asyncio.TimerHandle | None = None
+    _unauthenticated_timer: asyncio.TimerHandle | None = None
 
     @override
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
@@ -91,9 +91,9 @@ class CallerProtocol(TimedProtocol):
         self.app_state = {**self.app_state, "caller": caller, "closed": self._closed}
         self.caller, self.connected_s = caller, self.loop.time()
         if not caller.name and not caller.is_console:
-            self._unidentified_limit = self.loop.call_later(UNAUTHENTICATED_TIMEOUT_S, transport.close)
-        elif self.unidentified is not None:
-            self.unidentified.identified(transport.get_extra_info("socket").fileno())
+            self._unauthenticated_timer = self.loop.call_later(UNAUTHENTICATED_TIMEOUT_S, transport.close)
+        elif self.unauthenticated is not None:
+            self.unauthenticated.untrack(transport.get_extra_info("socket").fileno())
             self._close_oldest_connection()
 
     @override
@@ -101,8 +101,8 @@ class CallerProtocol(TimedProtocol):
         """Signal the disconnect to the request, and cancel the timer, which would keep the connection alive."""
         self._closed.set()
         super().connection_lost(exc)
-        if self._unidentified_limit is not None:
-            self._unidentified_limit.cancel()
+        if self._unauthenticated_timer is not None:
+            self._unauthenticated_timer.cancel()
 
     def check_access(self) -> None:
         """Close the connection if the caller was revoked or evicted, or its role changed."""
@@ -137,7 +137,7 @@ class CallerProtocol(TimedProtocol):
         peer = transport.get_extra_info("socket")
         if peer is None or peer.family != socket.AF_UNIX:
             return UNKNOWN_CALLER
-        user_id = user_of(peer)
+        user_id = peer_uid(peer)
         try:
             user_name = pwd.getpwuid(user_id).pw_name
         except KeyError:

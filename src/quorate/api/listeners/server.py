@@ -24,7 +24,7 @@ from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.listeners.identity import CallerProtocol, TlsPaths, server_context
 from quorate.api.listeners.unidentified_connections import (
-    UnidentifiedConnections,
+    UnauthenticatedConnections,
     serve_tls,
     stop_listening,
     tcp_listener,
@@ -38,7 +38,7 @@ BACKLOG: Final = 128
 STOP_TIMEOUT_S: Final = 2.0
 """Grace period for unfinished requests when the daemon stops, in seconds."""
 
-LISTEN_AGAIN_S: Final = 5.0
+LISTEN_RETRY_S: Final = 5.0
 """Retry interval for listening on a port that is in use, in seconds."""
 
 MAX_CONCURRENCY: Final = 256
@@ -67,7 +67,7 @@ class ApiServer:
         self._forwarder: Forwarder | None = None
         self._paths: TlsPaths | None = None
         self._tls: ssl.SSLContext | None = None
-        self._unidentified: UnidentifiedConnections | None = None
+        self._unauthenticated: UnauthenticatedConnections | None = None
         self._config: Config | None = None
         self._cluster_servers: dict[tuple[str, int], asyncio.Server] = {}
         """The listeners on the cluster's virtual IPs, which use the certificate that all nodes share."""
@@ -129,7 +129,7 @@ class ApiServer:
 
         The node binds before it holds the address, so clients are served as soon as the address moves here.
         """
-        if self._config is None or self._paths is None or self._unidentified is None:
+        if self._config is None or self._paths is None or self._unauthenticated is None:
             return
         wanted = set(endpoints)
         if unwanted := self._cluster_servers.keys() - wanted:
@@ -139,10 +139,10 @@ class ApiServer:
         # A TLS context holds one certificate per key type, so a new certificate needs a new context.
         self._cluster_tls = server_context(replace(self._paths, certificate=certificate, key=key))
         for endpoint in sorted(wanted - self._cluster_servers.keys()):
-            listener = tcp_listener(*endpoint, self._unidentified, before_address_exists=True)
+            listener = tcp_listener(*endpoint, self._unauthenticated, freebind=True)
             context = server_context(replace(self._paths, certificate=certificate, key=key))
             context.sni_callback = self._use_newest_certificate
-            self._cluster_servers[endpoint] = await self._serve(listener, context, self._config, self._unidentified)
+            self._cluster_servers[endpoint] = await self._serve(listener, context, self._config, self._unauthenticated)
 
     def _use_newest_certificate(self, connection: ssl.SSLObject, _name: str | None, _previous: ssl.SSLContext) -> None:
         """SNI callback: give each new connection to the cluster's virtual IP the newest certificate."""
@@ -189,51 +189,55 @@ class ApiServer:
             self._tls = server_context(tls)
         except (OSError, ssl.SSLError) as unreadable:
             return [_cannot_listen(str(tls.certificate), unreadable)]
-        self._unidentified = UnidentifiedConnections(self._node_addresses)
+        self._unauthenticated = UnauthenticatedConnections(self._node_addresses)
         return await self.listen(tcp)
 
     async def listen(self, endpoints: Iterable[tuple[str, int]]) -> list[Problem]:
         """Listen on more of this node's addresses. Return a problem for each endpoint that is not usable yet."""
-        config, unidentified, missing = self._config, self._unidentified, dict[tuple[str, int], Problem]()
-        if config is None or unidentified is None:
+        config, unauthenticated, missing = self._config, self._unauthenticated, dict[tuple[str, int], Problem]()
+        if config is None or unauthenticated is None:
             return []  # this server has no TLS
         for endpoint in dict.fromkeys(endpoints):
-            if problem := await self._open_listener(endpoint, config, unidentified):
+            if problem := await self._open_listener(endpoint, config, unauthenticated):
                 missing[endpoint] = problem
         if missing:
-            retry = self._retry_listeners(list(missing), config, unidentified)
+            retry = self._retry_listeners(list(missing), config, unauthenticated)
             self._retry_tasks.append(start_task(retry, "taken ports"))
         return list(missing.values())
 
     async def _retry_listeners(
-        self, missing: list[tuple[str, int]], config: Config, unidentified: UnidentifiedConnections
+        self, missing: list[tuple[str, int]], config: Config, unauthenticated: UnauthenticatedConnections
     ) -> None:
         """Retry listening on the `missing` endpoints until their ports are free."""
         while missing:
-            await asyncio.sleep(LISTEN_AGAIN_S)
-            missing = [endpoint for endpoint in missing if await self._open_listener(endpoint, config, unidentified)]
+            await asyncio.sleep(LISTEN_RETRY_S)
+            missing = [endpoint for endpoint in missing if await self._open_listener(endpoint, config, unauthenticated)]
 
     async def _open_listener(
-        self, endpoint: tuple[str, int], config: Config, unidentified: UnidentifiedConnections
+        self, endpoint: tuple[str, int], config: Config, unauthenticated: UnauthenticatedConnections
     ) -> Problem | None:
         """Listen on one endpoint. Return a problem on failure."""
         try:
-            listener = tcp_listener(*endpoint, unidentified, before_address_exists=True)
+            listener = tcp_listener(*endpoint, unauthenticated, freebind=True)
         except OSError as problem:
             return _cannot_listen(f"{endpoint[0]}:{endpoint[1]}", problem)
-        self._servers.append(await self._serve(listener, self._tls, config, unidentified))
+        self._servers.append(await self._serve(listener, self._tls, config, unauthenticated))
         return None
 
     async def _serve(
-        self, listener: socket.socket, tls: ssl.SSLContext | None, config: Config, unidentified: UnidentifiedConnections
+        self,
+        listener: socket.socket,
+        tls: ssl.SSLContext | None,
+        config: Config,
+        unauthenticated: UnauthenticatedConnections,
     ) -> asyncio.Server:
         assert tls is not None
-        return await serve_tls(listener, tls, functools.partial(self._make_protocol, unidentified, config))
+        return await serve_tls(listener, tls, functools.partial(self._make_protocol, unauthenticated, config))
 
-    def _make_protocol(self, unidentified: UnidentifiedConnections, config: Config) -> CallerProtocol:
+    def _make_protocol(self, unauthenticated: UnauthenticatedConnections, config: Config) -> CallerProtocol:
         protocol = CallerProtocol(config, self._remote_state, {})
         protocol.caller_with_key = self._context.caller_with_key if self._context is not None else None
-        protocol.unidentified = unidentified
+        protocol.unauthenticated = unauthenticated
         return protocol
 
     async def _close_revoked_connections(self, context: EventContext) -> None:
@@ -270,8 +274,8 @@ class ApiServer:
             transport = getattr(connection, "transport", None)
             if transport is not None:
                 transport.abort()
-        if self._unidentified is not None:
-            await self._unidentified.close_all()
+        if self._unauthenticated is not None:
+            await self._unauthenticated.close_all()
         if self._unix_path is not None:
             self._unix_path.unlink(missing_ok=True)
         self._servers.clear()

@@ -17,8 +17,8 @@ from typing import Any, Final
 
 from quorate.runtime.overriding import override
 
-MAX_UNIDENTIFIED: Final = 128
-MAX_UNIDENTIFIED_PER_SOURCE: Final = 4
+MAX_UNAUTHENTICATED: Final = 128
+MAX_UNAUTHENTICATED_PER_SOURCE: Final = 4
 
 ACCEPT_BATCH: Final = 8
 """Connections accepted per event loop iteration. Each takes memory until it is closed."""
@@ -40,7 +40,7 @@ _IPV6_FREEBIND: Final = 78
 """IP_FREEBIND and IPV6_FREEBIND from linux/in.h and linux/in6.h. Python does not define them."""
 
 
-class UnidentifiedConnections:
+class UnauthenticatedConnections:
     """Tracks the connections, across all sockets, that have not presented a certificate.
 
     `nodes` returns the addresses of the cluster's nodes. Connections from these are closed last.
@@ -51,18 +51,18 @@ class UnidentifiedConnections:
         self._open: list[tuple[socket.socket, str]] = []
         """The open connections with their source addresses, oldest first."""
 
-    def accepted(self, connection: socket.socket, source: str) -> None:
+    def track(self, connection: socket.socket, source: str) -> None:
         """Track a new connection, and close another one if there are too many."""
         self._open = [known for known in self._open if known[0].fileno() != -1]
         own = [known for known in self._open if known[1] == source]
-        if len(own) >= MAX_UNIDENTIFIED_PER_SOURCE:
+        if len(own) >= MAX_UNAUTHENTICATED_PER_SOURCE:
             self._disconnect(own[0])
-        elif len(self._open) >= MAX_UNIDENTIFIED:
+        elif len(self._open) >= MAX_UNAUTHENTICATED:
             nodes = self._nodes()
             self._disconnect(next((known for known in self._open if known[1] not in nodes), self._open[0]))
         self._open.append((connection, source))
 
-    def identified(self, descriptor: int) -> None:
+    def untrack(self, descriptor: int) -> None:
         """Stop tracking a connection whose caller has presented a certificate."""
         self._open = [known for known in self._open if known[0].fileno() != descriptor]
 
@@ -82,7 +82,7 @@ class UnidentifiedConnections:
 class CountingListener(socket.socket):
     """A listening socket that counts each connection before TLS allocates memory for it."""
 
-    unidentified: UnidentifiedConnections | None = None
+    unauthenticated: UnauthenticatedConnections | None = None
 
     @override
     def listen(self, backlog: int = ACCEPT_QUEUE, /) -> None:
@@ -98,26 +98,26 @@ class CountingListener(socket.socket):
     def accept(self) -> tuple[socket.socket, Any]:
         """Accept a connection and count it."""
         connection, source = super().accept()
-        if self.unidentified is not None:
-            self.unidentified.accepted(connection, source[0])
+        if self.unauthenticated is not None:
+            self.unauthenticated.track(connection, source[0])
         return connection, source
 
 
 def tcp_listener(
-    host: str, port: int, unidentified: UnidentifiedConnections, *, before_address_exists: bool = False
+    host: str, port: int, unauthenticated: UnauthenticatedConnections, *, freebind: bool = False
 ) -> socket.socket:
     """Return a listening socket that counts unauthenticated connections. Raises OSError.
 
-    `before_address_exists` allows binding an address that the machine does not have yet, such as while its network is
+    `freebind` allows binding an address that the machine does not have yet, such as while its network is
     down.
     """
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     # Pass IPPROTO_TCP explicitly, or asyncio does not set TCP_NODELAY and each response takes 40 ms longer.
     listener = CountingListener(family, socket.SOCK_STREAM, socket.IPPROTO_TCP)
-    listener.unidentified = unidentified
+    listener.unauthenticated = unauthenticated
     try:
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        if before_address_exists:
+        if freebind:
             level, option = (socket.IPPROTO_IP, _IP_FREEBIND)
             if family == socket.AF_INET6:
                 level, option = (socket.IPPROTO_IPV6, _IPV6_FREEBIND)
@@ -187,7 +187,7 @@ async def stop_listening(*servers: asyncio.Server) -> None:
             server.close()
 
 
-def with_streams(
+def stream_protocol_factory(
     serve: Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]],
 ) -> Callable[[], asyncio.BaseProtocol]:
     """Return a protocol factory for `serve_tls` that runs `serve` per connection, like `asyncio.start_server`."""

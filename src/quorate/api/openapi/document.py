@@ -62,7 +62,7 @@ _LICENSE: Final = {"name": "Apache 2.0", "identifier": "Apache-2.0"}
 
 
 def _operation(route: Route) -> Json:
-    summary, _, description = plain(route.handler.__doc__).partition(". ")
+    summary, _, description = public_description(route.handler.__doc__).partition(". ")
     operation: Json = {
         "operationId": getattr(route.handler, "__name__", route.path),
         "tags": [tag_of(route.path)],
@@ -174,7 +174,7 @@ def _schemas() -> Json:
     schemas = sent | received
     kinds = {kind.__name__: kind for kind in Value.__subclasses__()}
     for name, schema in schemas.items():
-        schema["description"] = plain(schema.get("description"))
+        schema["description"] = public_description(schema.get("description"))
         for field, text in field_descriptions(kinds[name]).items() if name in kinds else ():
             schema["properties"][field]["description"] = text
     schemas = _with_named_value(schemas)
@@ -204,7 +204,7 @@ def _with_named_value(schemas: Json) -> Json:
     return found | {"PropertyValue": value | {"description": "The value of a property. null means the default."}}
 
 
-def plain(text: str | None) -> str:
+def public_description(text: str | None) -> str:
     """Return a docstring as one paragraph, without the parts that are only for Quorate's developers."""
     return _FOR_DEVELOPERS.sub("", " ".join((text or "").split())).strip()
 
@@ -220,12 +220,12 @@ def field_descriptions(kind: type[Value]) -> Mapping[str, str]:
 @functools.cache
 def _classes(path: str) -> Mapping[str, Mapping[str, str]]:
     tree = ast.parse(Path(path).read_text())
-    return {part.name: _texts(part) for part in tree.body if isinstance(part, ast.ClassDef)}
+    return {part.name: _field_docstrings(part) for part in tree.body if isinstance(part, ast.ClassDef)}
 
 
-def _texts(found: ast.ClassDef) -> Mapping[str, str]:
+def _field_docstrings(found: ast.ClassDef) -> Mapping[str, str]:
     return {
-        part.target.id: plain(following.value.value)
+        part.target.id: public_description(following.value.value)
         for part, following in itertools.pairwise(found.body)
         if isinstance(part, ast.AnnAssign) and isinstance(part.target, ast.Name)
         if isinstance(following, ast.Expr) and isinstance(following.value, ast.Constant)

@@ -62,8 +62,8 @@ TAGS: Final = (
 
 def tag_of(path: str) -> str:
     """Return the name of the tag for a path."""
-    word = path.split("/")[2]
-    return next(tag.name for tag in TAGS if word in tag.segments)
+    segment = path.split("/")[2]
+    return next(tag.name for tag in TAGS if segment in tag.segments)
 
 
 class ErrorResponse(NamedTuple):

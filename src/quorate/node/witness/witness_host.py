@@ -25,12 +25,12 @@ from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable, parse_versi
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, command
 from quorate.adapters.etcd.watching import range_end
 from quorate.api.listeners.unidentified_connections import (
-    UnidentifiedConnections,
+    UnauthenticatedConnections,
     abort,
     serve_tls,
     stop_listening,
+    stream_protocol_factory,
     tcp_listener,
-    with_streams,
 )
 from quorate.client.errors import CallFailed
 from quorate.client.first_request import post_once
@@ -287,11 +287,11 @@ class WitnessedCluster:
         head = f"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n"
         response = head.encode() + b"Connection: close\r\n\r\n" + body
 
-        unidentified, answering = UnidentifiedConnections(self._node_addresses), set[asyncio.StreamWriter]()
+        unidentified, answering = UnauthenticatedConnections(self._node_addresses), set[asyncio.StreamWriter]()
 
         async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             answering.add(writer)
-            unidentified.identified(writer.get_extra_info("socket").fileno())
+            unidentified.untrack(writer.get_extra_info("socket").fileno())
             if writer.get_extra_info("peername")[0] != self._record.address:  # not `quorate witness list`
                 self._needed_at = self._needed_at or asyncio.get_running_loop().time()
             with contextlib.suppress(OSError, TimeoutError, asyncio.IncompleteReadError, asyncio.LimitOverrunError):
@@ -310,7 +310,7 @@ class WitnessedCluster:
         server: asyncio.Server | None = None
         try:
             listener = tcp_listener(self._record.address, self._record.peer_port, unidentified)
-            server = await serve_tls(listener, context, with_streams(serve))
+            server = await serve_tls(listener, context, stream_protocol_factory(serve))
         except OSError as problem:  # the next server tries to listen again
             self._log_once(f"cannot listen on {self._record.address}:{self._record.peer_port}: {problem}")
         try:

@@ -44,7 +44,7 @@ class Pair(Value, frozen=True, kw_only=True):
     invitation: Invitation | None = None
 
     def position_of(self, address: str, noted: Position, *, has_parted: bool) -> Position:
-        """Return the position of an up-to-date replica. `noted` is its position from when it was last primary.
+        """Return the position of an up-to-date replica. `recorded` is its position from when it was last primary.
 
         `has_parted` is True if DRBD's bitmap has blocks that only this replica has. On a standby, that happens only if
         the primary's disk has failed. The primary records that too, but can lose power first.
