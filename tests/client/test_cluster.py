@@ -19,7 +19,7 @@ from quorate.client import (
     Refused,
     open_cluster,
 )
-from quorate.client.async_cluster import is_repeatable
+from quorate.client.async_cluster import is_idempotent
 from quorate.client.links import Request
 from quorate.model import keys
 from quorate.model.base import replace
@@ -80,10 +80,10 @@ def test_wait_ends_with_an_error_if_the_change_takes_no_effect_or_too_much_time(
         change = cluster.move_group("web", to="node2")
         with pytest.raises(NotFinished, match="web: the change has not taken effect within 0 s"):
             change.wait(timeout_s=0)
-        cluster.group_offline("web")
+        cluster.stop_group("web")
         nodes.call(nodes.start_coordinator)
-        change = cluster.group_online("web")
-        cluster.group_offline("web").wait()
+        change = cluster.start_group("web")
+        cluster.stop_group("web").wait()
         with pytest.raises(ChangeFailed) as caught:
             change.wait()
         assert [problem.code for problem in caught.value.problems] == ["group_does_not_run"]
@@ -218,7 +218,7 @@ def test_every_route_whose_changes_the_client_repeats_makes_them_once() -> None:
     for route in ROUTES:
         if route.response_type is ChangeResponse:
             path = route.path.removeprefix("/v1/").split("/")
-            assert is_repeatable(path) == ("change_id" in route.query), route.path
+            assert is_idempotent(path) == ("change_id" in route.query), route.path
 
 
 async def test_program_with_asyncio_watches_and_changes_the_cluster_at_the_same_time(nodes: TwoNodes) -> None:

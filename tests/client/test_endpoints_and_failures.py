@@ -84,7 +84,7 @@ def test_client_chooses_among_several_profiles_by_name_or_endpoint(monkeypatch: 
     with pytest.raises(NoConnection, match="no context 'gamma'"):
         find_endpoints()
     monkeypatch.delenv("QUORATE_PROFILE")
-    found = find_endpoints("https://10.0.0.2:7400")[0].profile
+    found = find_endpoints("https://10.0.0.2:7400")[0].context
     assert found is not None
     assert found.cluster == "beta", "the profile that knows the endpoint"
 

@@ -289,7 +289,7 @@ def test_incomplete_forecast_is_completed_by_the_proposed_command(cluster: Clust
             name, demand = f"many{number}", f"memory={number + 2}"
             new = NewGroup(name=name, properties={"demand": [demand], "priority": 1000 + number})
             client.change("POST", "groups", body=new)
-            client.group_online(name)
+            client.start_group(name)
     set_memory(1)
     read = solve(cluster, "forecast_incomplete", lambda: set_memory(1_000_000))
     assert set(re.findall(r"many\d+", read)) == {f"many{number}" for number in range(MANY_GROUPS)}

@@ -10,22 +10,22 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.client.async_cluster import AsyncChange, AsyncCluster
-from quorate.client.cluster import Change, Cluster
+from quorate.client.async_cluster import AsyncCluster, AsyncPendingChange
+from quorate.client.cluster import Cluster, PendingChange
 from quorate.client.endpoints import find_cluster
 from quorate.client.errors import CallFailed, ChangeFailed, NoConnection, NotFinished, OutcomeUnknown, Unavailable
 from quorate.model.problems import Refused
 
 __all__ = [
-    "AsyncChange",
     "AsyncCluster",
+    "AsyncPendingChange",
     "CallFailed",
-    "Change",
     "ChangeFailed",
     "Cluster",
     "NoConnection",
     "NotFinished",
     "OutcomeUnknown",
+    "PendingChange",
     "Refused",
     "Unavailable",
     "open_cluster",

@@ -36,11 +36,11 @@ from quorate.schema.previews import Preview
 V = TypeVar("V", bound=Value)
 
 WAIT_S: Final = 60.0
-WAIT_PART_S: Final = 15.0
+MAX_POLL_S: Final = 15.0
 """The maximum wait per request, in seconds. If a node stops responding, the next request goes to another node."""
 
 
-def is_repeatable(path: Sequence[str]) -> bool:
+def is_idempotent(path: Sequence[str]) -> bool:
     """Return True if a change at this path is idempotent: it is made only once, however often it is sent.
 
     A node that stops or restarts executes the request itself, and cannot be sent it again.
@@ -48,7 +48,7 @@ def is_repeatable(path: Sequence[str]) -> bool:
     return path[0] != "nodes" or path[-1] not in {"stop", "restart"}
 
 
-def _part(**parameters: str | int | None) -> dict[str, str]:
+def _page_query(**parameters: str | int | None) -> dict[str, str]:
     """Return the query parameters for a page of a list."""
     return {name: str(value) for name, value in parameters.items() if value not in {"", None}}
 
@@ -62,7 +62,7 @@ class ChangeRequest(LocalValue):
     body: Value | Mapping[str, object] | None
 
 
-class AsyncChange:
+class AsyncPendingChange:
     """A change that the cluster has accepted, and that may take effect later."""
 
     def __init__(self, connection: Connection, request: ChangeRequest, response: ChangeResponse) -> None:
@@ -89,7 +89,7 @@ class AsyncChange:
             if "change_id" not in request.query:
                 raise ValueError("nobody can wait for this change later; give wait_s with the change")
             left_s = max(end_s - time.monotonic(), 0.0)
-            part_s = min(left_s, WAIT_PART_S)
+            part_s = min(left_s, MAX_POLL_S)
             self.response = await self._connection.send(
                 request.method,
                 request.path,
@@ -137,7 +137,7 @@ class AsyncCluster:
         `text` selects groups whose names contain this text. With `limit`, return only this number of groups: the first
         ones, or those that follow the group `after`.
         """
-        query = _part(text=text, after=after, limit=limit)
+        query = _page_query(text=text, after=after, limit=limit)
         return (await self.fetch(GroupList, "groups", query=query)).groups
 
     async def group(self, name: str) -> GroupView:
@@ -146,7 +146,7 @@ class AsyncCluster:
 
     async def resources(self, *, text: str = "", after: str = "", limit: int | None = None) -> tuple[ResourceView, ...]:
         """Return the resources of all groups, sorted by name. `groups` describes the parameters."""
-        query = _part(text=text, after=after, limit=limit)
+        query = _page_query(text=text, after=after, limit=limit)
         return (await self.fetch(ResourceList, "resources", query=query)).resources
 
     async def history(self, *, about: str = "", after: str = "", limit: int | None = None) -> tuple[PastChange, ...]:
@@ -155,7 +155,7 @@ class AsyncCluster:
         `about` selects the changes of the object with this name or id. With `after`, return the changes that are older
         than the change with this id.
         """
-        query = _part(object=about, after=after, limit=limit)
+        query = _page_query(object=about, after=after, limit=limit)
         return (await self.fetch(PastChanges, "history", query=query)).changes
 
     async def incidents(
@@ -166,7 +166,7 @@ class AsyncCluster:
         With `limit`, return only this number of incidents. With `after`, return those that are older than the incident
         with this id.
         """
-        query = _part(group=group, after=after, limit=limit)
+        query = _page_query(group=group, after=after, limit=limit)
         return (await self.fetch(IncidentList, "incidents", query=query)).incidents
 
     async def explain_group(self, name: str) -> GroupExplanation:
@@ -188,40 +188,44 @@ class AsyncCluster:
 
     # ---------------------------------------------------------------- changing
 
-    async def group_online(
+    async def start_group(
         self, name: str, *, to: str = "", accept_loss: bool = False, reason: str = "", preview: bool = False
-    ) -> AsyncChange:
+    ) -> AsyncPendingChange:
         """Start a group and keep it online. With `to`, start it on this node.
 
         With `accept_loss`, a replicated group continues without its missing replicas, and can lose changes. The history
-        shows `reason`. With `preview`, nothing is changed, and `AsyncChange.preview` shows the effects.
+        shows `reason`. With `preview`, nothing is changed, and `AsyncPendingChange.preview` shows the effects.
         """
         query = {**({"to": to} if to else {}), **({"accept_loss": "true"} if accept_loss else {})}
         return await self.change("POST", "groups", name, "start", query=query, reason=reason, preview=preview)
 
-    async def group_offline(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncChange:
+    async def stop_group(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncPendingChange:
         """Stop a group and keep it offline. `start_group` describes `reason` and `preview`."""
         return await self.change("POST", "groups", name, "stop", reason=reason, preview=preview)
 
-    async def move_group(self, name: str, *, to: str = "", reason: str = "", preview: bool = False) -> AsyncChange:
+    async def move_group(
+        self, name: str, *, to: str = "", reason: str = "", preview: bool = False
+    ) -> AsyncPendingChange:
         """Move a group to the node `to`, or to the best other node. `start_group` describes `reason` and `preview`."""
         return await self.change(
             "POST", "groups", name, "move", body=MoveRequest(to=to), reason=reason, preview=preview
         )
 
-    async def drain_node(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncChange:
+    async def drain_node(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncPendingChange:
         """Move all groups away from a node, and pause it. `start_group` describes the parameters."""
         return await self.change("POST", "nodes", name, "drain", body=DrainRequest(), reason=reason, preview=preview)
 
-    async def resume_node(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncChange:
+    async def resume_node(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncPendingChange:
         """Let a drained node take groups again. `start_group` describes `reason` and `preview`."""
         return await self.change("POST", "nodes", name, "resume", reason=reason, preview=preview)
 
-    async def register_type(self, name: str, code: str, *, reason: str = "", preview: bool = False) -> AsyncChange:
+    async def register_type(
+        self, name: str, code: str, *, reason: str = "", preview: bool = False
+    ) -> AsyncPendingChange:
         """Register a resource type for all nodes, or replace its code. Wait for the change before you use the type."""
         return await self.change("PUT", "resource-types", name, body={"code": code}, reason=reason, preview=preview)
 
-    async def unregister_type(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncChange:
+    async def unregister_type(self, name: str, *, reason: str = "", preview: bool = False) -> AsyncPendingChange:
         """Remove a registered resource type that no resource uses. `start_group` describes the parameters."""
         return await self.change("DELETE", "resource-types", name, reason=reason, preview=preview)
 
@@ -250,7 +254,7 @@ class AsyncCluster:
         reason: str = "",
         preview: bool = False,
         wait_s: float | None = None,
-    ) -> AsyncChange:
+    ) -> AsyncPendingChange:
         """Change the cluster through any route that returns a `ChangeResponse`.
 
         `path` has the parts of the route after `/v1`, and `body` is a request in `quorate.schema`. With `wait_s`, the
@@ -262,7 +266,7 @@ class AsyncCluster:
             parameters["reason"] = reason
         if preview:
             parameters["preview"] = "true"
-        elif is_repeatable(path):
+        elif is_idempotent(path):
             parameters["change_id"] = await self._connection.new_change_id()
         request = ChangeRequest(method, path_of(*path), parameters, body)
         try:
@@ -275,7 +279,7 @@ class AsyncCluster:
         parameters["change_id"] = await self._connection.new_change_id()
         return await self._send_change(request, wait_s)
 
-    async def _send_change(self, request: ChangeRequest, wait_s: float | None) -> AsyncChange:
+    async def _send_change(self, request: ChangeRequest, wait_s: float | None) -> AsyncPendingChange:
         response = await self._connection.send(
             request.method,
             request.path,
@@ -286,7 +290,7 @@ class AsyncCluster:
             is_repeatable="change_id" in request.query,
             changes="preview" not in request.query,
         )
-        return AsyncChange(self._connection, request, response)
+        return AsyncPendingChange(self._connection, request, response)
 
     async def request(
         self,

@@ -7,7 +7,7 @@ from collections.abc import AsyncGenerator
 
 from quorate.client.answers import Response, raise_problems
 from quorate.client.endpoints import Endpoint
-from quorate.client.links import LineSplitter, Request, losses, transport_options
+from quorate.client.links import LineSplitter, Request, as_link_lost, transport_options
 from quorate.runtime.http_clients import HttpClient
 
 
@@ -20,14 +20,14 @@ class AsyncLink:
 
     async def send(self, request: Request) -> Response:
         """Send a request, and return the response. Raise LinkLost."""
-        with losses():
+        with as_link_lost():
             response = await self._http.send(request.to(self._url))
         return Response(response.status, response.content)
 
     async def lines(self, request: Request) -> AsyncGenerator[bytes]:
         """Yield the lines of a streaming response. Raise LinkLost, Refused or CallFailed."""
         lines = LineSplitter()
-        with losses():
+        with as_link_lost():
             async with self._http.stream(request.to(self._url)) as response:
                 async for chunk in response.aiter_raw():
                     for line in lines.split(chunk):

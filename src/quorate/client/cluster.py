@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Coroutine, Generator, Iterable
 from types import TracebackType
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
-from quorate.client.async_cluster import WAIT_S, AsyncChange, AsyncCluster
+from quorate.client.async_cluster import WAIT_S, AsyncCluster, AsyncPendingChange
 from quorate.client.connection import Connection
 from quorate.client.endpoints import Endpoint
 from quorate.client.links import BlockingLink
@@ -47,21 +47,21 @@ def _blocking(
 
 
 def _changing(
-    method: Callable[Concatenate[AsyncCluster, P], Coroutine[Any, Any, AsyncChange]],
-) -> Callable[Concatenate[Cluster, P], Change]:
+    method: Callable[Concatenate[AsyncCluster, P], Coroutine[Any, Any, AsyncPendingChange]],
+) -> Callable[Concatenate[Cluster, P], PendingChange]:
     """Return the blocking form of a method that changes the cluster."""
 
     @functools.wraps(method)
-    def run(self: Cluster, /, *args: P.args, **kwargs: P.kwargs) -> Change:
-        return Change(_run(method(self._cluster, *args, **kwargs)))
+    def run(self: Cluster, /, *args: P.args, **kwargs: P.kwargs) -> PendingChange:
+        return PendingChange(_run(method(self._cluster, *args, **kwargs)))
 
     return run
 
 
-class Change:
+class PendingChange:
     """A change that the cluster has accepted, and that may take effect later."""
 
-    def __init__(self, change: AsyncChange) -> None:
+    def __init__(self, change: AsyncPendingChange) -> None:
         self._change = change
 
     @property
@@ -75,7 +75,7 @@ class Change:
         return self._change.preview
 
     def wait(self, timeout_s: float = WAIT_S) -> ChangeResponse:
-        """Wait until the change has taken effect. `AsyncChange.wait` describes the timeout and the exceptions."""
+        """Wait until the change has taken effect. `AsyncPendingChange.wait` describes the timeout and the exceptions."""
         return _run(self._change.wait(timeout_s))
 
 
@@ -138,8 +138,8 @@ class Cluster:
     history = _blocking(AsyncCluster.history)
     incidents = _blocking(AsyncCluster.incidents)
     explain_group = _blocking(AsyncCluster.explain_group)
-    group_online = _changing(AsyncCluster.group_online)
-    group_offline = _changing(AsyncCluster.group_offline)
+    start_group = _changing(AsyncCluster.start_group)
+    stop_group = _changing(AsyncCluster.stop_group)
     move_group = _changing(AsyncCluster.move_group)
     drain_node = _changing(AsyncCluster.drain_node)
     resume_node = _changing(AsyncCluster.resume_node)

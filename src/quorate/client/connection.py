@@ -18,7 +18,7 @@ from quorate.client.answers import Response, decode_response, raise_problems
 from quorate.client.endpoints import Endpoint, endpoints_of, no_connection
 from quorate.client.errors import CallFailed, NoConnection, OutcomeUnknown, Unavailable
 from quorate.client.links import Link, LinkLost, Request
-from quorate.client.renewal import renew_profile
+from quorate.client.renewal import renew_context
 from quorate.model.base import Damaged, MutableState, Value, decode, encode, field
 from quorate.model.change_id import RANDOM_BYTES, create_change_id
 from quorate.model.problems import Problem, error
@@ -90,7 +90,7 @@ class _Attempts(MutableState):
         if not isinstance(self.failure, OutcomeUnknown):
             self.failure = failure
 
-    def begin_again(self) -> None:
+    def reset(self) -> None:
         """Allow all nodes to be tried again. Raise the failure if the retry period is over."""
         if self.failure is not None and time.monotonic() >= self.end_s:
             raise self.failure
@@ -178,7 +178,7 @@ class Connection:
                         raise failure from loss
                 attempts.add(failure)
                 # A closed connection may just have been stale, so the same node is tried once more.
-                if loss.is_silent or node.name in attempts.lost:
+                if loss.timed_out or node.name in attempts.lost:
                     attempts.avoided.append(node)
                 attempts.lost.add(node.name)
                 continue
@@ -263,7 +263,7 @@ class Connection:
                     raise found
                 if attempts.failure is None:
                     attempts.add(found)
-            attempts.begin_again()
+            attempts.reset()
             await self._link_type.pause(RECONNECT_PAUSE_S)
 
     async def _connect(self, avoided: Collection[_Node]) -> _Node | NoConnection:
@@ -306,7 +306,7 @@ class Connection:
             except LinkLost as loss:
                 raise OSError(str(loss)) from loss
 
-        known, current = endpoint.profile, await renew_profile(endpoint, me, post)
+        known, current = endpoint.context, await renew_context(endpoint, me, post)
         if known is not None and current is not None and endpoint.context_directory is not None:
             all_known = {one.url for one in self._endpoints}.issuperset(known.endpoints)
             if all_known:  # else the user chose one node

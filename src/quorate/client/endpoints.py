@@ -31,7 +31,7 @@ class Endpoint(LocalValue):
 
     url: str
     socket: Path | None = None
-    profile: ClientContext | None = None
+    context: ClientContext | None = None
     context_directory: Path | None = None
 
     @property
@@ -59,16 +59,16 @@ def find_endpoints(given: str = "") -> list[Endpoint]:
     local = local_socket(given)
     if local is not None and local.exists():
         return [Endpoint("http://local", socket=local)]
-    profiles = load_contexts()
+    contexts = load_contexts()
     chosen = os.environ.get(CONTEXT_ENVIRONMENT, "")
-    names = [chosen] if chosen else list(profiles)
-    if len(names) == 1 and names[0] in profiles:
-        return endpoints_of(profiles[names[0]], contexts_directory() / names[0])
+    names = [chosen] if chosen else list(contexts)
+    if len(names) == 1 and names[0] in contexts:
+        return endpoints_of(contexts[names[0]], contexts_directory() / names[0])
     if chosen:
-        near, known = similar_name(chosen, profiles), ", ".join(profiles) or "none"
+        near, known = similar_name(chosen, contexts), ", ".join(contexts) or "none"
         raise NoConnection([error("saved_profile_unknown", similar=near, profile=quoted(chosen), known=known)])
-    if profiles:
-        raise NoConnection([error("several_profiles", known=", ".join(profiles))])
+    if contexts:
+        raise NoConnection([error("several_profiles", known=", ".join(contexts))])
     if os.path.exists(_root() / "var/lib/quorate/identity.json"):  # noqa: PTH110 - `Path.exists` can raise
         raise NoConnection([error("service_not_answering", problem=f"{local} is missing")])
     raise NoConnection([error("no_cluster_here", socket=local)])
@@ -80,34 +80,34 @@ def find_cluster(given: str = "") -> list[Endpoint]:
     `given` is the name of the cluster or of a saved context, or an endpoint. Without `given`, `find_endpoints` chooses
     the cluster. Raise NoConnection if no endpoint is known.
     """
-    profiles = load_contexts() if given and not _is_socket(given) else {}
-    names = [given] if given in profiles else [name for name, profile in profiles.items() if profile.cluster == given]
+    contexts = load_contexts() if given and not _is_socket(given) else {}
+    names = [given] if given in contexts else [name for name, context in contexts.items() if context.cluster == given]
     if len(names) > 1 and (chosen := os.environ.get(CONTEXT_ENVIRONMENT)) in names:
         names = [chosen]
     if len(names) > 1:
         raise NoConnection([error("several_profiles", known=", ".join(names))])
     if names:
-        return endpoints_of(profiles[names[0]], contexts_directory() / names[0])
-    if given and not _is_address(given, profiles):
-        near, known = similar_name(given, profiles), ", ".join(profiles) or "none"
+        return endpoints_of(contexts[names[0]], contexts_directory() / names[0])
+    if given and not _is_address(given, contexts):
+        near, known = similar_name(given, contexts), ", ".join(contexts) or "none"
         raise NoConnection([error("saved_profile_unknown", similar=near, profile=quoted(given), known=known)])
     found = find_endpoints(given)
-    profile, directory = found[0].profile, found[0].context_directory
+    profile, directory = found[0].context, found[0].context_directory
     others = endpoints_of(profile, directory) if profile is not None and directory is not None else []
     return list(dict.fromkeys([*found, *others]))
 
 
-def endpoints_of(profile: ClientContext, directory: Path) -> list[Endpoint]:
+def endpoints_of(context: ClientContext, directory: Path) -> list[Endpoint]:
     """Return the endpoints of a context that is saved in this directory."""
-    return [Endpoint(url, profile=profile, context_directory=directory) for url in profile.endpoints]
+    return [Endpoint(url, context=context, context_directory=directory) for url in context.endpoints]
 
 
-def _is_address(text: str, profiles: Mapping[str, ClientContext]) -> bool:
+def _is_address(text: str, contexts: Mapping[str, ClientContext]) -> bool:
     """Return True if the text is an endpoint. A bare host name is one only if a saved context knows it.
 
     Otherwise a mistyped cluster name could lead to another cluster.
     """
-    known = {urlsplit(url).hostname for profile in profiles.values() for url in profile.endpoints}
+    known = {urlsplit(url).hostname for context in contexts.values() for url in context.endpoints}
     return _is_socket(text) or "." in text or ":" in text or text.casefold() in known
 
 
@@ -123,12 +123,12 @@ def _parse_endpoint(text: str) -> Endpoint:
         raise Refused([error("endpoint_form", where="endpoint", endpoint=quoted(text))])
     host = f"[{parts.hostname}]" if ":" in parts.hostname else parts.hostname
     url = f"https://{host}:{parts.port or DEFAULT_PORT}"
-    profiles = load_contexts()
-    fitting = [name for name, profile in profiles.items() if url in profile.endpoints] or list(profiles)
+    contexts = load_contexts()
+    fitting = [name for name, context in contexts.items() if url in context.endpoints] or list(contexts)
     chosen = os.environ.get(CONTEXT_ENVIRONMENT) or (fitting[0] if fitting else "")
-    if chosen not in profiles:
+    if chosen not in contexts:
         raise NoConnection([error("no_credentials", where="endpoint", endpoint=url, folder=contexts_directory())])
-    return Endpoint(url, profile=profiles[chosen], context_directory=contexts_directory() / chosen)
+    return Endpoint(url, context=contexts[chosen], context_directory=contexts_directory() / chosen)
 
 
 def path_of(*parts: str) -> str:
@@ -148,9 +148,9 @@ def no_connection(why: str, endpoints: list[Endpoint], unknown: str = "") -> Pro
     """
     if unknown:
         return error("server_key_unknown", where="endpoint", endpoint=unknown)
-    if profile := next((endpoint.profile for endpoint in endpoints if endpoint.profile is not None), None):
+    if context := next((endpoint.context for endpoint in endpoints if endpoint.context is not None), None):
         with contextlib.suppress(ValueError, IndexError):  # `why` says that the certificate is corrupt
-            begin, end = read_certificate(base64.b64decode(profile.certificate.split("-----")[2])).period
+            begin, end = read_certificate(base64.b64decode(context.certificate.split("-----")[2])).period
             if not begin <= (now := time.strftime(TIME_FORMAT, time.gmtime())) <= end:
                 return error("profile_not_valid_now", where="endpoint", begin=begin, end=end, now=now)
     local = local_socket()

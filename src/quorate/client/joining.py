@@ -35,12 +35,12 @@ class _UnknownCa(OSError):
     """Raised if the responding node belongs to another cluster, or if its cluster has newer keys than the token."""
 
 
-def enrol(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
+def enroll(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
     """Request to join the token's cluster as a node. Raise Refused or CallFailed."""
     return _send(token, "/v1/join", request, EnrolmentResponse)
 
 
-def enrol_witness(token: JoinToken, request: WitnessRequest) -> WitnessResponse:
+def enroll_witness(token: JoinToken, request: WitnessRequest) -> WitnessResponse:
     """Request to join the token's cluster as its witness host. Raise Refused or CallFailed."""
     return _send(token, "/v1/witness-join", request, WitnessResponse)
 
@@ -137,14 +137,14 @@ def _server_chain(tls: ssl.SSLSocket) -> list[bytes]:
     return [ssl.PEM_cert_to_DER_cert(certificate.public_bytes()) for certificate in inner.get_unverified_chain()]
 
 
-def enrol_with_retry(
+def enroll_with_retry(
     token: JoinToken, request: EnrolmentRequest, say: Callable[[str], None], pause: Callable[[float], None]
 ) -> EnrolmentResponse:
-    """Call `enrol`, and retry while the delay after a recent eviction lasts. Raise Refused or CallFailed."""
+    """Call `enroll`, and retry while the delay after a recent eviction lasts. Raise Refused or CallFailed."""
     reported = False
     while True:
         try:
-            return enrol(token, request)
+            return enroll(token, request)
         except Refused as refused:
             if {problem.code for problem in refused.problems} != {ADD_EVICT_DELAY}:
                 raise

@@ -23,7 +23,7 @@ CONNECT_TIMEOUT_S: Final = 3.0
 TRANSFER_TIMEOUT_S: Final = 600.0
 """The timeout for transferring a response once it has started. A backup can be large, and the network slow."""
 MAX_RESPONSE_BYTES: Final = 1 << 30
-LINE_LIMIT_BYTES: Final = 16 << 20
+MAX_LINE_BYTES: Final = 16 << 20
 
 KEEP_ALIVE: Final = (
     (socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1),
@@ -66,13 +66,13 @@ class Request(LocalValue, kw_only=True):
 class LinkLost(Exception):
     """Raised if a node did not respond."""
 
-    def __init__(self, why: str, *, was_sent: bool, is_silent: bool) -> None:
+    def __init__(self, why: str, *, was_sent: bool, timed_out: bool) -> None:
         super().__init__(why)
         self.is_unknown = UNKNOWN_KEY in why
         """True if a server responded, but the context does not know its key. Nothing was sent to it."""
         self.was_sent = was_sent
         """True if the node may have received the request."""
-        self.is_silent = is_silent
+        self.timed_out = timed_out
         """True if the node kept the connection open, but sent nothing before the timeout."""
 
 
@@ -107,14 +107,14 @@ class BlockingLink:
 
     async def send(self, request: Request) -> Response:
         """Send a request, and return the response. Raise LinkLost."""
-        with losses():
+        with as_link_lost():
             response = self._http.send(request.to(self._url))
         return Response(response.status, response.content)
 
     async def lines(self, request: Request) -> AsyncGenerator[bytes]:
         """Yield the lines of a streaming response. Raise LinkLost, Refused or CallFailed."""
         lines = LineSplitter()
-        with losses(), self._http.stream(request.to(self._url)) as (status, chunks):
+        with as_link_lost(), self._http.stream(request.to(self._url)) as (status, chunks):
             for chunk in chunks:
                 for line in lines.split(chunk):
                     if status == 200:
@@ -144,19 +144,19 @@ class LineSplitter:
     def split(self, chunk: bytes) -> list[bytes]:
         """Return the lines that are complete with this chunk. Raise NoResponse if a line is too long."""
         *lines, self.rest = (self.rest + chunk).split(b"\n")
-        if len(self.rest) > LINE_LIMIT_BYTES:
-            raise NoResponse(f"a line of the response is longer than {LINE_LIMIT_BYTES} bytes")
+        if len(self.rest) > MAX_LINE_BYTES:
+            raise NoResponse(f"a line of the response is longer than {MAX_LINE_BYTES} bytes")
         return lines
 
 
 @contextlib.contextmanager
-def losses() -> Iterator[None]:
+def as_link_lost() -> Iterator[None]:
     """Convert `NoResponse` into `LinkLost`."""
     try:
         yield
     except NoResponse as problem:
         is_silent = problem.was_sent and problem.is_late
-        raise LinkLost(str(problem), was_sent=problem.was_sent, is_silent=is_silent) from problem
+        raise LinkLost(str(problem), was_sent=problem.was_sent, timed_out=is_silent) from problem
 
 
 def transport_options(endpoint: Endpoint) -> dict[str, Any]:
@@ -165,8 +165,8 @@ def transport_options(endpoint: Endpoint) -> dict[str, Any]:
         return {"uds": str(endpoint.socket), "tls": None}
     from quorate.client.known_servers import KnownServers  # the ssl module is slow to import
 
-    assert endpoint.profile is not None
+    assert endpoint.context is not None
     assert endpoint.context_directory is not None
-    context = KnownServers.with_keys(endpoint.profile.servers)
+    context = KnownServers.with_keys(endpoint.context.servers)
     context.load_cert_chain(endpoint.context_directory / "client.pem", endpoint.context_directory / "client.key")
     return {"tls": context, "socket_options": KEEP_ALIVE}

@@ -20,7 +20,7 @@ RENEW_DAYS: Final = 60
 """A user's certificate is renewed when it has fewer than this many days left."""
 
 
-async def renew_profile(
+async def renew_context(
     endpoint: Endpoint, me: WhoAmI, post: Callable[[str, Value], Awaitable[bytes]]
 ) -> ClientContext | None:
     """Save the new addresses, public keys and certificate in the user's context, if they have changed.
@@ -28,35 +28,35 @@ async def renew_profile(
     Return the context, or None if there is none. `me` is the node's response to `GET /v1/me`. `post` sends a request to
     a path and returns the response body, and can raise OSError.
     """
-    profile, directory = endpoint.profile, endpoint.context_directory
-    if profile is None or directory is None or not me.servers:
-        return profile  # without servers, the node has not read the cluster database yet
+    context, directory = endpoint.context, endpoint.context_directory
+    if context is None or directory is None or not me.servers:
+        return context  # without servers, the node has not read the cluster database yet
     try:
         given = () if endpoint.url in me.endpoints else (endpoint.url,)  # an address that only this user uses
-        current = replace(profile, endpoints=(*given, *me.endpoints), servers=me.servers)
+        current = replace(context, endpoints=(*given, *me.endpoints), servers=me.servers)
         if me.authority:
             current = replace(current, authority=me.authority)  # the CA is replaced after each eviction
         if me.certificate_renews and me.certificate_expires_s - datetime.now(UTC).timestamp() < RENEW_DAYS * 86_400:
             current = await _with_new_certificate(current, post)
-        if current != profile:
+        if current != context:
             write_context(directory, current)
     except (Damaged, OSError):
-        return profile
+        return context
     return current
 
 
 async def _with_new_certificate(
-    profile: ClientContext, post: Callable[[str, Value], Awaitable[bytes]]
+    context: ClientContext, post: Callable[[str, Value], Awaitable[bytes]]
 ) -> ClientContext:
     """Return the context with a new certificate for the user's key. Raise Damaged or OSError."""
     from quorate.adapters import pki
 
-    request = pki.create_csr(profile.key.encode(), "user").decode()
+    request = pki.create_csr(context.key.encode(), "user").decode()
     issued = decode(
         await post("/v1/me/certificate", CertificateRenewalRequest(certificate_request=request)),
         IssuedCertificate,
         "answer",
     )
-    if not pki.matches_key(issued.certificate.encode(), profile.key.encode()):
-        return profile  # a certificate for another key would lock the user out
-    return replace(profile, certificate=issued.certificate, authority=issued.authority)
+    if not pki.matches_key(issued.certificate.encode(), context.key.encode()):
+        return context  # a certificate for another key would lock the user out
+    return replace(context, certificate=issued.certificate, authority=issued.authority)

@@ -18,7 +18,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.client.errors import NoConnection, OutcomeUnknown
-from quorate.client.joining import enrol
+from quorate.client.joining import enroll
 from quorate.control.execution.executor import execute, new_change_context
 from quorate.control.nodes import join_tokens as tokens
 from quorate.files import key_names
@@ -251,7 +251,7 @@ class RunningNode:
         ports = self.server.ports
         return encode_token(JoinToken((("127.0.0.1", ports[0]),), token.fingerprint, token.secret, token.expires_s))
 
-    async def join(self, options: SetupOptions, asking: Enrol = enrol, machine: str = "machine") -> EnrolmentResponse:
+    async def join(self, options: SetupOptions, asking: Enrol = enroll, machine: str = "machine") -> EnrolmentResponse:
         file_paths = FilePaths(self.root / machine)
         return await asyncio.get_running_loop().run_in_executor(None, join_cluster, file_paths, options, asking)
 
@@ -299,7 +299,7 @@ async def test_repeated_join_after_a_lost_answer_gets_the_same_node_number(runni
     word = await running.token()
 
     def loses_the_answer(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
-        enrol(token, request)
+        enroll(token, request)
         raise OutcomeUnknown([])
 
     with pytest.raises(OutcomeUnknown):
@@ -396,7 +396,7 @@ async def test_machine_with_a_wrong_clock_is_told_so(
 
     def with_wrong_clock(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
         assert request.time_s
-        return enrol(token, changed(request, time_s=wrong_s))
+        return enroll(token, changed(request, time_s=wrong_s))
 
     with pytest.raises(Refused) as caught:
         await running.join(joining(word), with_wrong_clock)
@@ -408,7 +408,7 @@ async def test_machine_with_a_wrong_clock_is_told_so(
 
 async def test_join_with_impossible_ports_is_refused(running: RunningNode) -> None:
     def odd(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
-        return enrol(token, changed(request, api_port=-1, heartbeat_port=70_000))
+        return enroll(token, changed(request, api_port=-1, heartbeat_port=70_000))
 
     with pytest.raises(Refused) as caught:
         await running.join(joining(await running.token()), odd)

@@ -1,6 +1,6 @@
 """Let a machine join the cluster as a node (design §8).
 
-`enrol` is an ordinary command, except that it also gets the token's record, because tokens are not cached. The
+`enroll` is an ordinary command, except that it also gets the token's record, because tokens are not cached. The
 transaction guards this record, so two machines with the same token cannot both get a number. A machine that repeats its
 request gets the same number again. After the transaction, a `Signer` signs the new node's certificates.
 """

@@ -50,7 +50,7 @@ It raises Refused if the cluster rejects the request. After any other error, the
 
 
 def join_cluster(file_paths: FilePaths, options: SetupOptions, enrol: Enrol) -> EnrolmentResponse:
-    """Make this machine a node of an existing cluster. Raises Refused with all problems, and the errors of `enrol`."""
+    """Make this machine a node of an existing cluster. Raises Refused with all problems, and the errors of `enroll`."""
     ports, port_problems = chosen_ports(file_paths, options.ports)
     problems = machine_problems(file_paths) + port_problems + name_problems(options.node_name, "node_name", host=True)
     problems += _network_form(options.networks)

@@ -47,7 +47,7 @@ def join_as_witness(
     *,
     check: bool = True,
 ) -> WitnessRecord:
-    """Make this machine a witness host of a cluster. Raises Refused with all problems, and the errors of `enrol`."""
+    """Make this machine a witness host of a cluster. Raises Refused with all problems, and the errors of `enroll`."""
     problems = name_problems(name, "name", host=True) + (_address_problems(address) if check else [])
     peer_port = port if port is not None else _free_port(file_paths)
     problems += _port_problems(file_paths, peer_port)

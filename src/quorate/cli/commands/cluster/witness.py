@@ -89,9 +89,9 @@ def join(
 
 
 def _enrol(token: JoinToken, request: WitnessRequest) -> WitnessResponse:
-    from quorate.client.joining import enrol_witness
+    from quorate.client.joining import enroll_witness
 
-    return enrol_witness(token, request)
+    return enroll_witness(token, request)
 
 
 @witness.command()

@@ -64,7 +64,7 @@ def join(
     """
     from importlib import metadata
 
-    from quorate.client.joining import enrol_with_retry
+    from quorate.client.joining import enroll_with_retry
     from quorate.node.config.paths import FilePaths
     from quorate.node.setup.join import SetupOptions, join_cluster
     from quorate.node.validation.facts import own_interfaces
@@ -81,7 +81,7 @@ def join(
     )
 
     def enrol(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
-        return enrol_with_retry(token, request, lambda text: say(text, err=True), time.sleep)
+        return enroll_with_retry(token, request, lambda text: say(text, err=True), time.sleep)
 
     answer = join_cluster(FilePaths.from_environment(), parameters, enrol)
     if session.as_json:
