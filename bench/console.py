@@ -25,8 +25,8 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from figures import exit_status, report, sized
 from quorate.api.listeners.server import ApiServer, ConsoleSocket
-from quorate.control.cluster.sessions import begin_session, hash_of, new_session
-from quorate.control.groups.group import group_offline, group_online
+from quorate.control.cluster.sessions import create_session, new_session, token_hash
+from quorate.control.groups.group import start_group, stop_group
 from quorate.web.signing_in import COOKIE
 from quorate.wire.console_connection import session_text
 
@@ -89,10 +89,10 @@ async def fill(world: NodeInMemory) -> str:
         await make_group(world, name)
         await make_resource(world, f"{name}-app", name)
         await world.assign(name, 1 + number % NODES)
-        await run(world, lambda view, context, name=name: group_online(view, name, context))  # type: ignore[misc]
+        await run(world, lambda view, context, name=name: start_group(view, name, context))  # type: ignore[misc]
         await world.report_desired_states(name)
     signed_in = new_session("ann", "viewer", "node 1", "", world.now_s)
-    await run(world, lambda view, _: begin_session(view, hash_of(session_text(SESSION, "")), signed_in))
+    await run(world, lambda view, _: create_session(view, token_hash(session_text(SESSION, "")), signed_in))
     return world.group_id("g0007")
 
 
@@ -125,8 +125,8 @@ async def measure(directory: Path) -> list[tuple[str, float, float, str]]:
                 end_s = time.monotonic() + READ_S
                 while time.monotonic() < end_s:
                     await world.report_desired_states("g0003")
-                    await run(world, lambda view, context: group_offline(view, "g0003", context))
-                    await run(world, lambda view, context: group_online(view, "g0003", context))
+                    await run(world, lambda view, context: stop_group(view, "g0003", context))
+                    await run(world, lambda view, context: start_group(view, "g0003", context))
                     await asyncio.sleep(1)
                 used = resource.getrusage(resource.RUSAGE_SELF)
                 busy_s = used.ru_utime + used.ru_stime - own_s.ru_utime - own_s.ru_stime
@@ -164,7 +164,7 @@ async def change_ms(world: NodeInMemory, http: httpx2.AsyncClient, lines: AsyncI
         name = f"g{number + 10:04}"
         await asyncio.sleep(1.5)
         began_s = time.perf_counter()
-        await run(world, lambda view, context, name=name: group_offline(view, name, context))  # type: ignore[misc]
+        await run(world, lambda view, context, name=name: stop_group(view, name, context))  # type: ignore[misc]
         while await anext(lines) != "event: changed":
             pass
         async with asyncio.timeout(TIMEOUT_S):

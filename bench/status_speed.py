@@ -38,7 +38,7 @@ class _Node:
     def store_problems(self) -> tuple[Problem, ...]:
         return ()
 
-    def votes_waiting(self) -> str:
+    def vote_change_blocker(self) -> str:
         return ""
 
     def wall_time_s(self) -> float:

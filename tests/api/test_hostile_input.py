@@ -33,7 +33,7 @@ from quorate.api.inputs import MAX_BODY_VALUES
 from quorate.api.routes import MAX_BODY_BYTES, ROUTES, Route
 from quorate.control.events.event import ClusterEvent
 from quorate.control.execution.access import Role
-from quorate.control.queries.properties import numerous_properties
+from quorate.control.queries.properties import bulk_properties
 from quorate.runtime.threads import in_thread
 from quorate.schema.users import SignInRequest
 
@@ -205,7 +205,7 @@ async def test_signing_in_and_out_costs_little(browser: Browser, tmp_path: Path,
 
 
 async def test_properties_of_one_object_do_not_compute_the_others(rest: Rest) -> None:
-    found = await in_thread(numerous_properties, rest.world, "", NAMES[1].upper())
+    found = await in_thread(bulk_properties, rest.world, "", NAMES[1].upper())
     assert [one.name for one in found["group"]] == [NAMES[1]]
     assert len(found["resource"]) <= 1
     async with rest.remote("viewer") as http:

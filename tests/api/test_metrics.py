@@ -17,8 +17,8 @@ from in_memory.commands_run import make_group, make_resource, run
 from in_memory.database_group import DatabaseGroup
 from servers.rest_server import Rest, codes, rest_server
 
-from quorate.control.groups.group import group_offline, group_online
-from quorate.control.groups.maintenance import maintain_group
+from quorate.control.groups.group import start_group, stop_group
+from quorate.control.groups.maintenance import set_group_maintenance
 from quorate.core.authority.messages import Heard, Peer, Report
 from quorate.core.network.paths import PathState
 from quorate.model import keys
@@ -46,7 +46,7 @@ async def rest(tmp_path: Path) -> AsyncIterator[Rest]:
             await make_group(world, group)
             await make_resource(world, resource, group)
             await world.assign(group, 1)
-            await run(world, lambda view, context, group=group: group_online(view, group, context))  # type: ignore[misc]
+            await run(world, lambda view, context, group=group: start_group(view, group, context))  # type: ignore[misc]
         await world.report_desired_states("web")
         await world.report_states("mail", {"smtp": "failed"})
         await world.put((keys.BACKUP, BackupStatus(at_s=world.now_s - 60)))
@@ -90,8 +90,8 @@ async def test_metrics_say_what_the_node_has_counted_and_in_which_state_the_clus
 
 async def test_group_that_people_keep_offline_or_in_maintenance_does_not_count_as_unavailable(rest: Rest) -> None:
     world, request = rest.world, MaintenanceRequest(on=True, for_s=60)
-    await run(world, lambda view, context: group_offline(view, "web", context))
-    await run(world, lambda view, context: maintain_group(view, "mail", request, context), reason="disk")
+    await run(world, lambda view, context: stop_group(view, "web", context))
+    await run(world, lambda view, context: set_group_maintenance(view, "mail", request, context), reason="disk")
     assert not [name for name in await metrics_of(rest) if name.startswith("quorate_cluster_group_available")]
 
 

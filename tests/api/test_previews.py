@@ -12,10 +12,10 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.api.listeners.server import ApiServer
 from quorate.api.routes import ROUTES
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.executor import PreviewOnly, execute, new_change_context
 from quorate.control.groups import group as groups
-from quorate.control.groups.resource import resource_fail
+from quorate.control.groups.resource import fail_resource
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.queries import forecast as foreseeing
 from quorate.control.queries.explain import explain_node_view, explain_resource_view
@@ -38,7 +38,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
     async with faces_world(tmp_path) as made:
         await make_group(made)
         await make_resource(made, "site")
-        await run(made, lambda v, o: groups.group_online(v, "web", o))
+        await run(made, lambda v, o: groups.start_group(v, "web", o))
         await made.assign("web", 1, cause="created")
         await made.report_desired_states("web")
         yield made
@@ -73,7 +73,7 @@ async def report_durations(world: NodeInMemory, start_ms: int, stop_ms: int) -> 
 
 
 async def test_preview_says_how_long_a_group_is_away_if_that_is_known(world: NodeInMemory) -> None:
-    def drain(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+    def drain(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         return nodes.drain_node(view, "node1", DrainRequest(), change_context)
 
     unknown = await preview(world, drain)
@@ -85,7 +85,7 @@ async def test_preview_says_how_long_a_group_is_away_if_that_is_known(world: Nod
     assert "moves from node1 to node2, and is away for about 2.2 s" in str(preview_page(known))
     assert consequences(known).rows[0].goes == "moves to node2"
     assert ("Interruption", "about 2.2 s, as last time") in consequences(known).facts
-    restart = await preview(world, lambda v, o: resource_fail(v, "site", o))
+    restart = await preview(world, lambda v, o: fail_resource(v, "site", o))
     assert "site comes online on node1 after about 2.2 s" in str(preview_page(restart))
     assert consequences(restart).rows[0].goes == "restarts"
     assert ("Interruption", "about 2.2 s, as last time") in consequences(restart).facts
@@ -118,7 +118,7 @@ async def test_preview_of_a_drain_that_cannot_proceed_names_the_causes(world: No
 @pytest.mark.conformance("PP-06")
 async def test_preview_refuses_what_the_change_itself_would_refuse(world: NodeInMemory) -> None:
     with pytest.raises(Refused):
-        await preview(world, lambda v, o: groups.group_offline(v, "nobody", o))
+        await preview(world, lambda v, o: groups.stop_group(v, "nobody", o))
     before = world.engine.engine.revision
     wrong = PropertyChange(properties={"priority": 5000, "colour": "red"})
     with pytest.raises(Refused) as caught:
@@ -144,18 +144,18 @@ async def test_every_change_has_the_preview_option_except_backup_restore_and_cre
 
 
 async def test_forecast_names_the_new_owner_or_the_unserved_groups_of_each_lost_node(world: NodeInMemory) -> None:
-    found = foreseeing.node_loss(world, "node1")
+    found = foreseeing.preview_node_loss(world, "node1")
     assert (found.keeps_majority, found.further_losses) == (True, 0)
     assert [(s.what, s.target) for s in found.steps] == [("move", "node2"), ("start", "node2")]
     with pytest.raises(Refused, match="site"):
-        foreseeing.site_loss(world, "moon")
+        foreseeing.preview_site_loss(world, "moon")
     with pytest.raises(Refused, match="node9"):
-        foreseeing.node_loss(world, "node1,node9")
-    several = foreseeing.node_loss(world, "node1,node2")
+        foreseeing.preview_node_loss(world, "node1,node9")
+    several = foreseeing.preview_node_loss(world, "node1,node2")
     assert (several.keeps_majority, several.of) == (False, "the loss of nodes node1, node2")
     assert [one.group for one in several.unserved] == ["web"]
     with pytest.raises(Refused, match="no quorum storage and no witness"):
-        foreseeing.quorum_loss(world)
+        foreseeing.preview_quorum_loss(world)
     told = foreseeing.forecast(world)
     assert [(loss.kind, loss.lost, [m.target for m in loss.moves]) for loss in told.losses] == [
         ("node", "node1", ["node2"]), ("node", "node2", []), ("node", "node3", []),
@@ -207,7 +207,7 @@ async def test_forecast_for_a_lost_witness_says_if_the_majority_remains(tmp_path
             for node in (1, 2)
         ]
         await world.put((keys.SPEC_QUORUM, spec), *statuses)
-        found = foreseeing.quorum_loss(world)
+        found = foreseeing.preview_quorum_loss(world)
         assert (found.keeps_majority, found.further_losses, found.steps) == (True, 0, ())
         losses = foreseeing.forecast(world).losses
         assert [(loss.kind, loss.lost) for loss in losses][-1] == (

@@ -201,7 +201,9 @@ async def _copy_session(console: Console, count: int) -> list[str]:
     (known,) = console.world.view.sessions.values()
     texts = [f"copy {number}" for number in range(count)]
     for first in range(0, count, 1000):
-        await console.world.put(*((keys.SESSION + sessions.hash_of(one), known.record) for one in texts[first:][:1000]))
+        await console.world.put(
+            *((keys.SESSION + sessions.token_hash(one), known.record) for one in texts[first:][:1000])
+        )
     return texts
 
 
@@ -215,7 +217,7 @@ async def test_person_loses_access_whatever_the_number_of_sessions(console: Cons
         if way == "revoke":
             assert (answer := await http.post("/v1/users/vera/revoke")).is_success, answer.text
         await console.set_password("vera", "viewer")  # the same password again does not bring a session back
-        left = next(one for one in texts if sessions.hash_of(one) in console.world.view.sessions)
+        left = next(one for one in texts if sessions.token_hash(one) in console.world.view.sessions)
         assert await console.name_of(left) == ""
         assert (await http.get("/v1/sessions")).json()["sessions"] == []
 
@@ -252,7 +254,7 @@ async def test_session_from_a_link_ends_with_its_certificate_or_its_node(console
     world, now_s = console.world, int(console.world.now_s)
     certificate = UserCertificate(name="bob", role="viewer", issued_at=world.wall_time(), expires_s=now_s + 100)
     await world.put((f"{keys.USER}ab", certificate))
-    caller, code = world.caller_with_key("ab"), sessions.hash_of("code")
+    caller, code = world.caller_with_key("ab"), sessions.token_hash("code")
     await run(world, lambda view, context: sessions.create_link(view, caller, 1, code, context))
     async with console.client(await console.session(code="code")) as http:
         bob = await console.session(code=(await http.post("/v1/sign-in-link")).json()["code"])

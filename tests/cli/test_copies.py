@@ -150,11 +150,11 @@ def test_failed_copy_moves_the_address_and_is_named_everywhere(proxy: CommandLin
     )
     assert "2 of 3 nodes" in warning["what"]
     assert "exit status 1" in proxy.run("explain", "group", "proxy")
-    assert wait.group_online(group)(view) == "failed"
+    assert wait.until_group_online(group)(view) == "failed"
     proxy.run("group", "start", f"proxy@{owner}")
-    assert wait.group_online(group)(view) == "pending"
+    assert wait.until_group_online(group)(view) == "pending"
     settle(proxy)
-    assert (wait.group_online(group)(view), working_nodes(view, group)) == ("done", [1, 2, 3])
+    assert (wait.until_group_online(group)(view), working_nodes(view, group)) == ("done", [1, 2, 3])
 
 
 def test_preview_and_forecast_tell_what_happens_to_copies(proxy: CommandLine) -> None:
@@ -169,9 +169,9 @@ def test_drain_waits_for_the_copy_and_never_stops_the_last_one(proxy: CommandLin
     view = proxy.world.view
     for node in (1, 2, 3):
         proxy.run("node", "drain", f"node{node}")
-        assert wait.node_drained(node)(view) == ("failed" if node == 3 else "pending")
+        assert wait.until_node_drained(node)(view) == ("failed" if node == 3 else "pending")
         settle(proxy)
-    assert [wait.node_drained(node)(view) for node in (1, 2, 3)] == ["done", "done", "failed"]
+    assert [wait.until_node_drained(node)(view) for node in (1, 2, 3)] == ["done", "done", "failed"]
     assert shown(proxy, "proxy")["copies"]["place"] == "1 of 3 nodes"
 
 
@@ -180,7 +180,7 @@ def test_group_is_deleted_with_all_traces_of_its_copies_also_if_a_node_is_down(p
     proxy.run("group", "stop", "proxy", "--force")
     proxy.do(proxy.world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a"))))
     proxy.run("group", "set", "proxy-address", "needs_copy_of=")
-    assert wait.group_offline(proxy.world.group_id("proxy"))(view) == "pending"
+    assert wait.until_group_offline(proxy.world.group_id("proxy"))(view) == "pending"
     settle(proxy)
     proxy.run("group", "delete", "--stop", "proxy", "--yes")
     assert not [own for own in (*view.groups, *view.resources, *(group for _, group in view.facts)) if "@" in own]

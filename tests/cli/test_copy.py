@@ -9,7 +9,7 @@ from click.testing import CliRunner
 
 from quorate.adapters.backup_files import write_backup
 from quorate.cli.main import main
-from quorate.control.backup.backup import pack
+from quorate.control.backup.backup import build_archive
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace
 from quorate.model.fencing import FenceDevice
@@ -49,7 +49,9 @@ def write(root: Path) -> Path:
     items.append(KeyValue(f"{keys.SPEC_GROUP}bad", b"{", 9, 9))
     path = FilePaths(root).store_snapshot
     path.parent.mkdir(parents=True)
-    archive = pack(Snapshot(Position(1, 9), tuple(items)), CLUSTER, "node1", "2026-01-01T00:00:00.000Z", "", "copy")
+    archive = build_archive(
+        Snapshot(Position(1, 9), tuple(items)), CLUSTER, "node1", "2026-01-01T00:00:00.000Z", "", "copy"
+    )
     return write_backup(path, archive.manifest, archive.archive)
 
 

@@ -9,7 +9,7 @@ from in_memory.command_line import CommandLine
 from in_memory.commands_run import run
 
 from quorate.control.execution import wait
-from quorate.control.groups.restart import restart_resource, restarted
+from quorate.control.groups.restart import restart_resource, until_restarted
 from quorate.node.config.paths import FilePaths
 
 
@@ -90,7 +90,7 @@ def test_restart_of_a_stopped_group_starts_it(line: CommandLine) -> None:
 def test_restart_has_failed_if_the_resource_runs_on_another_node(line: CommandLine, owner: int, outcome: str) -> None:
     world = line.world
     done = line.do(run(world, lambda view, context: restart_resource(view, "server", context)))
-    check = restarted(wait.resource_online)(world.view, done)
+    check = until_restarted(wait.until_resource_online)(world.view, done)
 
     line.do(world.assign("web", owner, 2))
     line.do(world.report_desired_states("web"))

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from in_memory.command_line import CommandLine
 
-from quorate.control.queries.can_run import build_preflight, show_checks
+from quorate.control.queries.can_run import build_preflight, show_preflight
 from quorate.core.membership.deletion_of_node import removal_of_traces
 from quorate.model.base import decode
 from quorate.model.records import Put
@@ -92,6 +92,6 @@ def test_finding_of_a_node_names_its_own_value(line: CommandLine) -> None:
         node: PreflightResult(checks=(NodeCheck(code="found", words=f"{script} is installed", passed=script == "/a"),))
         for node, script in scripts.items()
     }
-    assert [one.what for one in show_checks(line.world, request, question, answers).checks] == [
+    assert [one.what for one in show_preflight(line.world, request, question, answers).checks] == [
         "/b is not installed on node2"
     ]

@@ -9,7 +9,7 @@ import pytest
 from in_memory.command_line import CommandLine, command_line
 
 from quorate import start
-from quorate.control.queries.stale_data import silence_problem
+from quorate.control.queries.stale_data import store_outage_problem
 
 OUTDATED = "everything that the node shows is outdated"
 
@@ -21,7 +21,7 @@ def line(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CommandLine]:
         made.run("group", "create", "web")
         made.run("group", "show", "web")
         assert OUTDATED not in made.printed[-1]
-        problem = silence_problem(60.0, lease_over=False, remedy="start node2")
+        problem = store_outage_problem(60.0, lease_over=False, remedy="start node2")
         assert problem is not None
         made.world.age_s, made.world.store_complaints = 60.0, (problem,)
         yield made

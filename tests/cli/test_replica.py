@@ -178,9 +178,9 @@ def test_start_fails_at_once_if_the_first_data_cannot_be_created(line: CommandLi
     for node in (2, 3, 1):
         line.do(database.reports(node, data="", complete=False, problem="invalid locale" if node == 1 else ""))
     group = line.world.group_id("db")
-    assert wait.group_online(group)(line.world.view) == "failed"
+    assert wait.until_group_online(group)(line.world.view) == "failed"
     line.run("resource", "set", "server", "standbys=1")  # the problem is older than this change
     line.do(line.world.report_states("db", {"server": "offline"}))
-    assert wait.group_online(group)(line.world.view) == "pending"
+    assert wait.until_group_online(group)(line.world.view) == "pending"
     shown = line.run("group", "start", "db", "--wait", "--timeout", "0", status=3)
     assert "db is not ready yet: the replica of resource server on node1 has a problem: invalid locale" in shown

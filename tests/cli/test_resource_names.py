@@ -18,7 +18,7 @@ from in_memory.command_line import CommandLine
 import quorate
 from quorate.api.routes import ROUTES
 from quorate.cli.main import main
-from quorate.control.execution.list_part import ListPart
+from quorate.control.execution.list_part import PageRequest
 from quorate.control.queries.objects import list_resources
 from quorate.model.problems import Refused
 
@@ -208,7 +208,7 @@ def test_two_databases_cannot_have_the_same_data_directory(fakes: CommandLine) -
 
 
 def test_list_goes_on_after_a_resource_with_its_group(fakes: CommandLine) -> None:
-    rest = list_resources(fakes.world, ListPart(after="web/server")).resources
+    rest = list_resources(fakes.world, PageRequest(after="web/server")).resources
     assert [one.full_name for one in rest] == ["wiki/disk", "wiki/server"]
     with pytest.raises(Refused, match="several groups"):
-        list_resources(fakes.world, ListPart(after="server"))
+        list_resources(fakes.world, PageRequest(after="server"))

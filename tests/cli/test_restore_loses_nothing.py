@@ -10,8 +10,8 @@ import msgspec
 import pytest
 from in_memory.command_line import CommandLine, command_line
 
-from quorate.control.backup.restore_selection import RESTORABLE
-from quorate.control.execution.specifications import class_of
+from quorate.control.backup.restore_selection import RESTORABLE_PREFIXES
+from quorate.control.execution.specifications import spec_class_of
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import NODE
@@ -64,8 +64,8 @@ def exported(line: CommandLine) -> str:
 
 
 def test_restore_reads_all_specifications_and_this_test_has_each_reference_to_a_node() -> None:
-    assert set(SPECIFICATIONS) <= set(RESTORABLE)
-    records = (found[1] for found in map(class_of, SPECIFICATIONS) if found is not None)
+    assert set(SPECIFICATIONS) <= set(RESTORABLE_PREFIXES)
+    records = (found[1] for found in map(spec_class_of, SPECIFICATIONS) if found is not None)
     fields = {field.name for record in records for field in msgspec.structs.fields(record) if field.type is not bool}
     needed = {name for name in fields if re.search(r"(nodes|owners|plugs)$", name)}
     needed |= {one.name for one in NODE.settable}

@@ -8,7 +8,7 @@ import json
 from in_memory.command_line import CommandLine
 from in_memory.commands_run import make_group, make_resource, run
 
-from quorate.control.groups.group import group_online
+from quorate.control.groups.group import start_group
 from quorate.core.membership.upgrade_order import open_upgrade
 from quorate.model import keys
 from quorate.model.membership import MemberRecord
@@ -31,7 +31,7 @@ def test_upgrade_stops_before_a_node_that_the_cluster_needs(line: CommandLine) -
         await make_group(line.world, "web")
         await make_resource(line.world, "site", possible_owners=("node2",))
         await line.world.assign("web", 2)
-        await run(line.world, lambda view, context: group_online(view, "web", context))
+        await run(line.world, lambda view, context: start_group(view, "web", context))
         await line.world.report_desired_states("web")
 
     line.do(prepare())
@@ -100,7 +100,7 @@ def test_node_whose_groups_stay_is_not_rebooted_and_takes_groups_again(line: Com
         await make_group(line.world, "web")
         await make_resource(line.world, "site")
         await line.world.assign("web", 2)
-        await run(line.world, lambda view, context: group_online(view, "web", context))
+        await run(line.world, lambda view, context: start_group(view, "web", context))
         await line.world.report_desired_states("web")
 
     line.do(prepare())

@@ -9,9 +9,9 @@ from typing import ClassVar, Literal
 from decisions.replay import Stage, Verb
 from decisions.small_cluster import START_WALL_S, SmallCluster
 from decisions.written_fields import seconds, written_fields
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
-from quorate.control.execution.group_state import state_of
-from quorate.control.execution.read_context import utc_text
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
+from quorate.control.execution.group_state import state_of_group
+from quorate.control.execution.read_context import format_rfc3339
 from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets, maintenance
 from quorate.control.groups import move as moving
@@ -40,7 +40,7 @@ from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest
 from quorate.schema.groups import MaintenanceRequest, MoveRequest, NewGroup
 from quorate.schema.nodes import DrainRequest, ResumeRequest
 
-Command = Callable[[ClusterView, ChangeContext], Change[ChangeResult]]
+Command = Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]]
 
 
 class Undemanding:
@@ -124,7 +124,7 @@ class GroupStage(Stage):
             self.cluster.put(keys.SPEC_RESOURCE + member, spec)
         self.settle()
         if not re.search(r"\boffline\b", rest):
-            found = self._asked(lambda view, change_context: groups.group_online(view, name, change_context))
+            found = self._asked(lambda view, change_context: groups.start_group(view, name, change_context))
             return [line for line in found if not (on and line == f"{name}: online on {on.group(1)}")]
         return ()
 
@@ -263,24 +263,24 @@ class GroupStage(Stage):
 
     def wanted(self, name: str, state: str) -> Iterable[str]:
         if state == "online":
-            return self._asked(lambda view, change_context: groups.group_online(view, name, change_context))
-        return self._asked(lambda view, change_context: groups.group_offline(view, name, change_context))
+            return self._asked(lambda view, change_context: groups.start_group(view, name, change_context))
+        return self._asked(lambda view, change_context: groups.stop_group(view, name, change_context))
 
     def wanted_at_once(self, first: str, second: str) -> Iterable[str]:
         """Check two commands against the same state. Send the second one after the first one has been carried out."""
         view = self.cluster.view
-        one, two = (groups.group_online(view, g, self._change_context()) for g in (first, second))
+        one, two = (groups.start_group(view, g, self._change_context()) for g in (first, second))
         self.cluster.commit(one.guards, one.writes)
         if all(self.cluster.holds(guard) for guard in two.guards):
             self.cluster.commit(two.guards, two.writes)
             return self.settle()
-        again = self._command(lambda view, change_context: groups.group_online(view, second, change_context))
+        again = self._command(lambda view, change_context: groups.start_group(view, second, change_context))
         return [f"{second} is checked anew", *again, *self.settle()]
 
     def one_wanted(self, name: str, state: str) -> Iterable[str]:
         if state == "online":
-            return self._asked(lambda view, change_context: resources.resource_online(view, name, change_context))
-        return self._asked(lambda view, change_context: resources.resource_offline(view, name, change_context))
+            return self._asked(lambda view, change_context: resources.start_resource(view, name, change_context))
+        return self._asked(lambda view, change_context: resources.stop_resource(view, name, change_context))
 
     def move(self, name: str, rest: str = "") -> Iterable[str]:
         to = re.search(r"\bto (\w+)", rest)
@@ -323,7 +323,7 @@ class GroupStage(Stage):
 
     def maintain(self, kind: str, name: str, state: str) -> Iterable[str]:
         request = MaintenanceRequest(on=state == "in")
-        command = maintenance.maintain_group if kind == "group" else maintenance.maintain_node
+        command = maintenance.set_group_maintenance if kind == "group" else maintenance.set_node_maintenance
         return self._asked(lambda view, change_context: command(view, name, request, change_context))
 
     def depends(self, name: str, expression: str) -> Iterable[str]:
@@ -372,7 +372,7 @@ class GroupStage(Stage):
         return ChangeContext(
             "ann",
             "work",
-            utc_text(self.cluster.wall_s()),
+            format_rfc3339(self.cluster.wall_s()),
             self.cluster.wall_s(),
             made_id,
             audit_id,
@@ -426,10 +426,10 @@ class GroupStage(Stage):
             copies = describe_instances(view, view.groups[group].record, self.cluster.wall_s())
             troubles = "".join(f"; n{one.node}: {one.why}" for one in copies.nodes if one.copy and one.why)
             nodes = ",".join(f"n{node}" for node in copies.working) or "no node"
-            return f"{readable(state_of(view, group))}, works on {nodes}{troubles}"
+            return f"{readable(state_of_group(view, group))}, works on {nodes}{troubles}"
         if known is None:
             return "nobody's"
-        words = f"{readable(state_of(view, group))} on {node_name(view, known.record.owner)}"
+        words = f"{readable(state_of_group(view, group))} on {node_name(view, known.record.owner)}"
         spec = view.groups[group].record
         placement_state = PlacementState(view, self.cluster.wall_s())
         decision_time = NodeUptimes().decision_time(view, self.cluster.wall_s())

@@ -18,7 +18,7 @@ from decisions.written_fields import seconds
 from quorate.control.execution.list_part import WHOLE_LIST
 from quorate.control.queries.explain import explain_group_view, explain_node_view, explain_resource_view
 from quorate.control.queries.incidents import list_incidents, show_incident
-from quorate.control.queries.stale_data import silence_problem
+from quorate.control.queries.stale_data import store_outage_problem
 from quorate.control.queries.status import cluster_status
 from quorate.core.alerts import AlertWatch, due_messages, with_result
 from quorate.core.cluster_view import ClusterView
@@ -116,9 +116,9 @@ class ReaderStage(GroupStage):
         return self.cluster.now - self._cut_off_s if self._cut_off_s else 0.02
 
     def store_problems(self) -> tuple[Problem, ...]:
-        return tuple(filter(None, [silence_problem(self.cache_age_s(), lease_over=True)]))
+        return tuple(filter(None, [store_outage_problem(self.cache_age_s(), lease_over=True)]))
 
-    def votes_waiting(self) -> str:
+    def vote_change_blocker(self) -> str:
         return ""
 
     def wall_time_s(self) -> float:

@@ -9,8 +9,8 @@ from simulator.options import Options
 from simulator.stories.scripts import leave
 from simulator.world import World
 
-from quorate.control.nodes.rebuild_member import older_problem
-from quorate.control.queries.stale_data import SILENT_S
+from quorate.control.nodes.rebuild_member import member_older_problem
+from quorate.control.queries.stale_data import STALE_AFTER_S
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.timings import DEFAULT, WIDE, Timings
 from quorate.core.cluster_view import ClusterView
@@ -30,14 +30,14 @@ class Look:
         return loop.view if loop is not None else ClusterView()
 
     def cache_age_s(self) -> float:
-        return 0.0 if self.world.store.reached_by(self.node) else SILENT_S
+        return 0.0 if self.world.store.reached_by(self.node) else STALE_AFTER_S
 
     def store_problems(self) -> tuple[Problem, ...]:
         if self.world.nodes[self.node].disk.runs or not self.cache_age_s():
             return ()
-        return (older_problem(f"node{self.node}", "its disk is older"),)
+        return (member_older_problem(f"node{self.node}", "its disk is older"),)
 
-    def votes_waiting(self) -> str:
+    def vote_change_blocker(self) -> str:
         return ""
 
     def wall_time_s(self) -> float:

@@ -26,7 +26,7 @@ from quorate.adapters.passwords import hash_password
 from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.control.cluster.fence_devices import create_device
 from quorate.control.cluster.sessions import end_session, set_password
-from quorate.control.groups.group import group_online
+from quorate.control.groups.group import start_group
 from quorate.model import keys
 from quorate.model.incident import Incident, IncidentGroup
 from quorate.model.membership import MemberRecord, NodeFailures, SuspicionRecord
@@ -95,7 +95,7 @@ async def address(tmp_path: Path) -> AsyncIterator[tuple[NodeInMemory, str]]:
         await make_group(world)
         await make_resource(world, "site")
         await world.assign("web", 1)
-        await run(world, lambda view, context: group_online(view, "web", context), author="ann", reason=STRANGE)
+        await run(world, lambda view, context: start_group(view, "web", context), author="ann", reason=STRANGE)
         await world.report_desired_states("web")
         hashed = hash_password(PASSWORD)
         await run(world, lambda view, context: set_password(view, "ann", "administrator", hashed, context))

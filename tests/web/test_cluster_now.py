@@ -13,8 +13,8 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from loop_clock import leap
 
 from quorate.api.listeners.server import ApiServer, ConsoleSocket
-from quorate.control.cluster.sessions import begin_session, hash_of, new_session
-from quorate.control.groups.group import delete_group, group_offline, group_online
+from quorate.control.cluster.sessions import create_session, new_session, token_hash
+from quorate.control.groups.group import delete_group, start_group, stop_group
 from quorate.model import keys
 from quorate.schema.objects import ClusterStatus, WhoAmI
 from quorate.web.budgets import MAX_CHARGE_S, Budgets
@@ -33,12 +33,12 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
             await make_group(made, name)
             await make_resource(made, f"{name}-program", name)
             await made.assign(name, number)
-            await run(made, lambda view, context, name=name: group_online(view, name, context))  # type: ignore[misc]
+            await run(made, lambda view, context, name=name: start_group(view, name, context))  # type: ignore[misc]
             await made.report_desired_states(name)
         await run(
             made,
-            lambda view, _: begin_session(
-                view, hash_of(SESSION), new_session("ann", "viewer", "node 1", "", made.now_s)
+            lambda view, _: create_session(
+                view, token_hash(SESSION), new_session("ann", "viewer", "node 1", "", made.now_s)
             ),
         )
         server = ApiServer()
@@ -67,7 +67,7 @@ async def test_stream_of_an_open_page_ends_with_its_session(world: NodeInMemory,
         events = live.follow(SESSION, lambda _: 0.0)
         while not (await anext(events)).startswith(b"event: changed"):
             pass
-        await world.delete(keys.SESSION + hash_of(SESSION))
+        await world.delete(keys.SESSION + token_hash(SESSION))
         async for _ in events:
             pass
         await live.stop()
@@ -86,7 +86,7 @@ async def test_changed_group_is_shown_without_the_whole_status_and_a_deleted_one
             return await now.read(SESSION, await service.read(SESSION, "/v1/me", WhoAmI))
 
         first = await shown()
-        await run(world, lambda view, context: group_offline(view, "web", context))
+        await run(world, lambda view, context: stop_group(view, "web", context))
         await world.assign("web", 3, 2)
         while now.note(await anext(changes)) or world.view.position.revision > now.told[1]:
             pass

@@ -15,9 +15,9 @@ from in_memory.node_in_memory import NodeInMemory, node_spec
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.control.cluster.alert_receivers import create_receiver
-from quorate.control.execution.list_part import ListPart
+from quorate.control.execution.list_part import PageRequest
 from quorate.control.execution.secret_values import decrypt_secrets
-from quorate.control.groups.group import group_online
+from quorate.control.groups.group import start_group
 from quorate.control.history.past_changes import list_history
 from quorate.control.nodes.join_tokens import create_token
 from quorate.model import keys
@@ -337,7 +337,7 @@ async def test_act_on_several_groups_is_one_change(browser: Browser) -> None:
     await make_group(browser.world, "second")
     await make_resource(browser.world, "other", "second")
     await browser.world.assign("second", 2)
-    await run(browser.world, lambda view, context: group_online(view, "second", context))
+    await run(browser.world, lambda view, context: start_group(view, "second", context))
     await browser.world.report_desired_states("second")
     path = "/several/stop?group=web&group=second"
     assert "Stop 2 groups</button>" in (await browser.http.get(path)).text
@@ -360,7 +360,7 @@ async def test_groups_that_were_moved_together_are_moved_back_together(browser: 
     await make_group(world, "second")
     await make_resource(world, "other", "second")
     await world.assign("second", 2)
-    await run(world, lambda view, context: group_online(view, "second", context))
+    await run(world, lambda view, context: start_group(view, "second", context))
     await world.report_desired_states("second")
     path = "/several/move?group=web&group=second&to=node3"
     done = await browser.http.post(
@@ -370,7 +370,7 @@ async def test_groups_that_were_moved_together_are_moved_back_together(browser: 
     back = "/several/move-back?group=second%2Cweb&amp;to=node2%2Cnode1"
     assert f'href="{back}" data-dialog>Take it back…' in (await browser.http.get("/")).text
     groups = {name: world.group_id(name) for name in ("second", "web")}
-    revision = (await list_history(world, ListPart(limit=1), "")).changes[0].revision
+    revision = (await list_history(world, PageRequest(limit=1), "")).changes[0].revision
     moved = tuple(
         MovedGroup(id=groups[name], name=name, former=node, owner=3, outcome="online")
         for name, node in (("second", 2), ("web", 1))

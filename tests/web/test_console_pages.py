@@ -9,8 +9,8 @@ from in_memory.commands_run import make_group, make_resource, run
 from in_memory.console_browser import OWN, PASSWORD, Browser, add_past, browser
 from in_memory.lossy_networks import add_networks
 
-from quorate.control.execution.list_part import ListPart
-from quorate.control.groups.group import group_online
+from quorate.control.execution.list_part import PageRequest
+from quorate.control.groups.group import start_group
 from quorate.control.groups.resource_definition import change_resource
 from quorate.control.history.past_changes import list_history
 from quorate.control.nodes.pause_drain_stop import pause_node
@@ -185,7 +185,7 @@ async def test_wrong_password_is_explained_and_the_name_is_kept(browser: Browser
 async def test_page_of_a_change_shows_how_long_each_group_was_away(browser: Browser) -> None:
     await browser.person("ann", "viewer")
     await browser.sign_in("ann")
-    newest = (await list_history(browser.world, ListPart(limit=1), "")).changes[0]
+    newest = (await list_history(browser.world, PageRequest(limit=1), "")).changes[0]
     group = MovedGroup(id="w", name="web", former=1, owner=2, outcome="online", duration_ms=2300)
     moves = PlannedMoves(revision=newest.revision, groups=(group,))
     await browser.world.put((f"{keys.PLANNED_MOVES}{newest.revision}", moves))
@@ -278,7 +278,7 @@ async def test_node_without_a_majority_says_so_and_leads_to_others(browser: Brow
 async def test_control_characters_in_a_reason_cannot_turn_the_text_round(browser: Browser) -> None:
     await browser.person("ann", "viewer")
     await browser.sign_in("ann")
-    await run(browser.world, lambda view, context: group_online(view, "web", context), reason="\u202eabc\x07")
+    await run(browser.world, lambda view, context: start_group(view, "web", context), reason="\u202eabc\x07")
     await run(browser.world, lambda view, context: pause_node(view, "node2", context), reason="\u202eabc\x07")
     assert "\\u202eabc\\u0007" in (await browser.http.get("/changes")).text
 

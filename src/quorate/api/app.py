@@ -47,11 +47,16 @@ from quorate.control.execution.access import UNKNOWN_CALLER, Caller, Role, requi
 from quorate.control.execution.caller_context import context_for
 from quorate.control.execution.executor import ChangeOutcomeUnknown, PreviewOnly, TemporarilyRefused
 from quorate.control.execution.lookup import find_node, require
-from quorate.control.execution.read_context import copy_context, not_formed
-from quorate.control.execution.resource_types import with_types_read
-from quorate.control.execution.wait import node_restarted, node_stopped, wait_for, wait_until_silent
+from quorate.control.execution.read_context import copy_context, not_formed_error
+from quorate.control.execution.resource_types import with_types_loaded
+from quorate.control.execution.wait import (
+    until_node_restarted,
+    until_node_stopped,
+    wait_for,
+    wait_for_heartbeats_to_stop,
+)
 from quorate.control.execution.worker_context import worker_context, worker_of
-from quorate.control.queries.stale_data import SILENT_S
+from quorate.control.queries.stale_data import STALE_AFTER_S
 from quorate.model.base import Value, decode, encode_all_fields, replace
 from quorate.model.messages.catalogue import http_status
 from quorate.model.nodes import NodeSpec
@@ -132,7 +137,7 @@ def _make_endpoint(
             departure.allow()
         check_query(request.query_params, route.query)
         if route.needs_store and context.view.cluster is None:
-            raise not_formed(context)  # an empty response would mean that the cluster has no objects
+            raise not_formed_error(context)  # an empty response would mean that the cluster has no objects
         text_width = _text_width(context, route, request)
         data = await _receive_body(request, route.body_limit(caller.role))
         if data:  # a caller can hold back the bodies of many requests, and then send them together
@@ -168,7 +173,7 @@ def _make_endpoint(
         try:
             async with _limit_joins(request, route, join_slots):
                 one_change = route.handler in ONE_CHANGE and not checks_preview
-                result = await with_types_read(
+                result = await with_types_loaded(
                     limited.types, lambda: call.run_once(handler, makes_one_change=one_change)
                 )
         except PreviewOnly as previewed:
@@ -218,7 +223,7 @@ def _worker_for(route: Route, caller: Caller, context: EventContext) -> Worker:
 
 def _mark_stale(context: EventContext, response: Response) -> Response:
     """Add a header with the age of the cache if this node cannot reach the cluster database."""
-    if (age_s := context.cache_age_s()) >= SILENT_S:
+    if (age_s := context.cache_age_s()) >= STALE_AFTER_S:
         response.headers["quorate-outdated-s"] = f"{age_s:.0f}"
     return response
 
@@ -310,11 +315,11 @@ async def _forward_to_node(
     clock = asyncio.get_running_loop()
     began_s = clock.time()
     if route.restarts_node:
-        outcome = await wait_for(context, node_restarted(node.node, previous), wait_s)
+        outcome = await wait_for(context, until_node_restarted(node.node, previous), wait_s)
     else:
-        outcome = await wait_for(context, node_stopped(node.node), wait_s)
+        outcome = await wait_for(context, until_node_stopped(node.node), wait_s)
         if outcome == "done":
-            outcome = await wait_until_silent(context, node.node, wait_s - (clock.time() - began_s))
+            outcome = await wait_for_heartbeats_to_stop(context, node.node, wait_s - (clock.time() - began_s))
     return _json_response(
         encode_all_fields(replace(decode(body, ChangeResponse, "answer"), outcome=outcome)),
         200 if outcome == "done" else 202,

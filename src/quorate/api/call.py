@@ -10,21 +10,21 @@ from typing import Any, Final, Generic, Protocol, TypeVar
 from quorate.api.failure_reasons import failure_reasons, pending_reasons
 from quorate.api.inputs import read_flag, read_limit, read_seconds
 from quorate.control.execution.access import Caller
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import (
+    CommittedChange,
     PreviewOnly,
-    StartedChange,
     TemporarilyRefused,
     new_change_context,
     start_change,
 )
-from quorate.control.execution.list_part import ListPart
-from quorate.control.execution.lookup import whole_number
+from quorate.control.execution.list_part import PageRequest
+from quorate.control.execution.lookup import parse_uint
 from quorate.control.execution.names import unknown_name
 from quorate.control.execution.read_context import ReadContext, run_in_thread
 from quorate.control.execution.repeated import check_new_change_id, find_committed_change, is_recent
-from quorate.control.execution.steady_start import try_new_checks, wait_until_steady
+from quorate.control.execution.steady_start import wait_for_new_checks, wait_until_steady
 from quorate.control.execution.wait import Condition, Outcome, wait_for
 from quorate.control.execution.worker_context import worker_of
 from quorate.core.cluster_view import ClusterView
@@ -35,7 +35,7 @@ from quorate.ports.worker import Worker
 from quorate.schema.changes import ChangeResponse
 
 I = TypeVar("I", bound=Value)
-Command = Callable[[ClusterView, ChangeContext], Change[ChangeResult]]
+Command = Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]]
 ConditionFactory = Callable[[ClusterView, ChangeResult], Condition]
 """Returns the condition that is met when a change has taken effect."""
 
@@ -63,7 +63,7 @@ def node_of(view: ClusterView, done: ChangeResult) -> int:
 
     Raises Refused if the client's `follow` parameter is not a node id.
     """
-    number = whole_number(done.id)
+    number = parse_uint(done.id)
     if number is None:
         raise Refused([unknown_name("node", done.id, [known.record.name for known in view.nodes.values()], "follow")])
     return number
@@ -81,7 +81,7 @@ class Call(LocalValue, Generic[I]):
     """Queries another node for data that only that node has."""
     on_committed: Callable[[], None] | None = None
     """Called when `run_change` has committed the change and only waits for its effect."""
-    committed: StartedChange[ChangeResult] | None = None
+    committed: CommittedChange[ChangeResult] | None = None
     """This request's change, if it is already committed. The request then only waits for its effect."""
 
     @property
@@ -114,10 +114,10 @@ class Call(LocalValue, Generic[I]):
         return read_flag(self.query.get(name), name)
 
     @property
-    def page(self) -> ListPart:
+    def page(self) -> PageRequest:
         """Return the requested page of a long list."""
         query = self.query
-        return ListPart(query.get("text", ""), query.get("after", ""), read_limit(query.get("limit")))
+        return PageRequest(query.get("text", ""), query.get("after", ""), read_limit(query.get("limit")))
 
     def change_context(self) -> ChangeContext:
         """Return a new change context with the author, the reason and the client's change id."""
@@ -144,7 +144,7 @@ class Call(LocalValue, Generic[I]):
         looks_first = not makes_one_change or follow is not None or not is_recent(self.context, change_id)
         committed = await self._find_committed(handler, change_id) if looks_first else None
         if committed is None and follow is not None:
-            committed = StartedChange(ChangeResult(id=follow, name=follow, changed=False), 0)
+            committed = CommittedChange(ChangeResult(id=follow, name=follow, changed=False), 0)
         if committed is None:
             check_new_change_id(self.context, change_id)
             revision = self.context.view.position.revision
@@ -160,7 +160,7 @@ class Call(LocalValue, Generic[I]):
 
     async def _find_committed(
         self, handler: Callable[[Call[I]], Awaitable[Value]], change_id: str
-    ) -> StartedChange[ChangeResult] | None:
+    ) -> CommittedChange[ChangeResult] | None:
         """Return this request's change if it is already committed.
 
         Raise TemporarilyRefused if the store cannot be read, because nothing can be changed then. If the request would
@@ -201,7 +201,7 @@ class Call(LocalValue, Generic[I]):
             if steady:
                 outcome = await wait_until_steady(context, done.id, condition, wait_s, begun.revision)
                 if outcome == "done":
-                    warnings += tuple(await try_new_checks(context, done.id, wait_s, until_passed=True))
+                    warnings += tuple(await wait_for_new_checks(context, done.id, wait_s, until_passed=True))
             else:
                 outcome = await wait_for(context, condition, wait_s, begun.revision)
         problems = failure_reasons(context, done, began_s) if outcome == "failed" else ()
@@ -252,7 +252,10 @@ def one_change(handler: H) -> H:
 
 
 def command_handler(
-    command: Callable[..., Change[ChangeResult]], until: ConditionFactory | None = always_met, *, steady: bool = False
+    command: Callable[..., Transaction[ChangeResult]],
+    until: ConditionFactory | None = always_met,
+    *,
+    steady: bool = False,
 ) -> Callable[[Call[Any]], Awaitable[ChangeResponse]]:
     """Return a handler that runs one command.
 
@@ -293,7 +296,7 @@ def threaded_handler(query: Callable[[ReadContext], Value]) -> Callable[[Call[No
     return handler
 
 
-def paged_handler(query: Callable[[ReadContext, ListPart], Value]) -> Callable[[Call[NoInput]], Awaitable[Value]]:
+def paged_handler(query: Callable[[ReadContext, PageRequest], Value]) -> Callable[[Call[NoInput]], Awaitable[Value]]:
     """Return a handler for a paginated list. The query runs in a thread."""
 
     @functools.wraps(query)

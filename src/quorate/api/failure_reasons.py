@@ -9,9 +9,9 @@ from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.context import Context
 from quorate.control.execution.group_state import is_in_desired_state
-from quorate.control.execution.lookup import whole_number
-from quorate.control.groups.replicas import requested_node, why_not_back
-from quorate.control.queries.explain import now
+from quorate.control.execution.lookup import parse_uint
+from quorate.control.groups.replicas import replica_request_problem, requested_node
+from quorate.control.queries.explain import decision_time_now
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_clone_instance
 from quorate.core.decision_time import CLOCK_DIFFERENCE_S
@@ -40,17 +40,17 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
         return (error("drill_not_done", where=done.name, result=drill_sentence(drill.record)),)
     if changed := [one for one in done.objects if one.key.startswith(keys.INTENT_GROUP)]:  # by a configuration file
         groups = (ChangeResult(id=one.key.removeprefix(keys.INTENT_GROUP), name=one.name) for one in changed)
-        failed = (one for one in groups if wait.group_as_desired(view, one.id)(view) == "failed")
+        failed = (one for one in groups if wait.until_desired_state(view, one.id)(view) == "failed")
         return tuple(problem for one in failed for problem in failure_reasons(context, one, began_s))
-    node = whole_number(done.id)
+    node = parse_uint(done.id)
     if node is not None:
         return _node_failure_reasons(context, done, node)
     group = _group_of(view, done)
     if group not in view.groups:
         return (error("deleted_meanwhile", name=done.name),)
     if requested_node(view, done):
-        return (why_not_back(view, done, context.wall_time_s()),)
-    found = explain_group(view, group, now(context))
+        return (replica_request_problem(view, done, context.wall_time_s()),)
+    found = explain_group(view, group, decision_time_now(context))
     if found.running and (is_clone_instance(group) or view.groups[group].record.is_cloned):
         reason = "; ".join(found.findings[:MAX_FINDINGS] or found.waits_for) or "other nodes have the instances"
         return (error("copy_stays_as_it_is", where=done.name, name=done.name, reason=reason, group=found.group),)
@@ -72,8 +72,8 @@ def pending_reasons(context: Context, done: ChangeResult) -> tuple[Problem, ...]
     if group not in view.groups or not wants_online(view.intent(group)):
         return ()
     if requested_node(view, done):
-        return (why_not_back(view, done, context.wall_time_s()),)
-    found = explain_group(view, group, now(context))
+        return (replica_request_problem(view, done, context.wall_time_s()),)
+    found = explain_group(view, group, decision_time_now(context))
     reason = "; ".join(
         (found.waits_for if found.running or _is_running(view, group) else found.findings)[:MAX_FINDINGS]
     )

@@ -14,8 +14,8 @@ from typing import Any, Final, NamedTuple, TypeVar
 
 import msgspec
 
-from quorate.control.execution.list_part import MAX_LIMIT
-from quorate.control.execution.lookup import whole_number
+from quorate.control.execution.list_part import MAX_PAGE_SIZE
+from quorate.control.execution.lookup import parse_uint
 from quorate.control.execution.names import unknown_input
 from quorate.model.base import DECODING_ERRORS, Value, prepared
 from quorate.model.problems import Problem, Refused, error, limited_problems, quoted
@@ -129,11 +129,11 @@ def read_seconds(text: str | None, name: str) -> float | None:
 def read_limit(text: str | None) -> int | None:
     """Parse the `limit` query parameter. Return None if it is absent.
 
-    Raise Refused unless it is an integer from 1 to `MAX_LIMIT`.
+    Raise Refused unless it is an integer from 1 to `MAX_PAGE_SIZE`.
     """
-    limit = whole_number(text or "")
-    if text is not None and (limit is None or not 0 < limit <= MAX_LIMIT):
-        raise Refused([error("limit_invalid", where="limit", limit=quoted(text), most=MAX_LIMIT)])
+    limit = parse_uint(text or "")
+    if text is not None and (limit is None or not 0 < limit <= MAX_PAGE_SIZE):
+        raise Refused([error("limit_invalid", where="limit", limit=quoted(text), most=MAX_PAGE_SIZE)])
     return limit
 
 

@@ -9,9 +9,9 @@ from collections.abc import Collection, Mapping
 from typing import Any, Final
 
 from quorate.api.inputs import read_flag, read_limit, read_seconds
-from quorate.control.execution.list_part import MAX_LIMIT
+from quorate.control.execution.list_part import MAX_PAGE_SIZE
 from quorate.control.execution.names import unknown_input
-from quorate.control.history.past_changes import LIMIT_DEFAULT
+from quorate.control.history.past_changes import DEFAULT_PAGE_SIZE
 from quorate.control.queries.availability import MONTH_PATTERN
 from quorate.model.base import LocalValue, field
 from quorate.model.change_id import CHANGE_ID_PATTERN, change_id_time_s
@@ -78,8 +78,8 @@ QUERY_PARAMETERS: Final = {
     ),
     "limit": QueryParameter(
         "The largest number of objects in the response. Without it, a list is complete. Only the history has a "
-        f"default: {LIMIT_DEFAULT} changes.",
-        {"type": "integer", "minimum": 1, "maximum": MAX_LIMIT},
+        f"default: {DEFAULT_PAGE_SIZE} changes.",
+        {"type": "integer", "minimum": 1, "maximum": MAX_PAGE_SIZE},
     ),
     "since": QueryParameter("The first revision, or the id of its change.", required=True),
     "until": QueryParameter("The last revision, or the id of its change. The default is the newest revision."),

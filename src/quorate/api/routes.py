@@ -49,7 +49,7 @@ from quorate.control.cluster import (
 from quorate.control.cluster import properties as cluster
 from quorate.control.execution import wait
 from quorate.control.execution.access import Role
-from quorate.control.execution.change import Change
+from quorate.control.execution.change import Transaction
 from quorate.control.groups import (
     adoption,
     checkpoints,
@@ -145,7 +145,7 @@ class Route(LocalValue, dict=True):
     def response_type(self) -> type[Value]:
         """Return the type of the response."""
         found: Any = get_type_hints(self.handler)["return"]
-        return ChangeResponse if get_origin(found) is Change else found
+        return ChangeResponse if get_origin(found) is Transaction else found
 
 
 VIEWER_PREVIEWS: Final = frozenset({
@@ -199,14 +199,14 @@ _SINGLE_ROUTES: Final = (
     _read_route("/v1/cluster", threaded_handler(status.cluster_status)),
     _administrator_route("PATCH", "/v1/cluster", cluster_handlers.change_cluster),
     _operator_route("/v1/cluster/resume-failover", command_handler(cluster.resume_failover)),
-    _operator_route("/v1/cluster/maintenance", command_handler(maintenance.maintain_cluster)),
+    _operator_route("/v1/cluster/maintenance", command_handler(maintenance.set_cluster_maintenance)),
     _administrator_route("POST", "/v1/cluster/rename", command_handler(cluster.rename_cluster)),
     _read_route("/v1/cluster/certificate", query_handler(certificate.show_certificate)),
     _administrator_route("PUT", "/v1/cluster/certificate", cluster_handlers.use_given_certificate),
-    _administrator_route("DELETE", "/v1/cluster/certificate", command_handler(certificate.use_own_certificate)),
+    _administrator_route("DELETE", "/v1/cluster/certificate", command_handler(certificate.reset_certificate)),
     _administrator_route("POST", "/v1/cluster/upgrade-level", command_handler(cluster.upgrade_level)),
     _administrator_route(
-        "POST", "/v1/cluster/replace-keys", command_handler(replace_keys.replace_keys, replace_keys.keys_replaced)
+        "POST", "/v1/cluster/replace-keys", command_handler(replace_keys.replace_keys, replace_keys.until_keys_replaced)
     ),
     Route(
         "POST",
@@ -246,22 +246,22 @@ _SINGLE_ROUTES: Final = (
     _read_route("/v1/nodes", query_handler(objects.list_nodes)),
     _read_route("/v1/nodes/{name}", object_handlers.show_node, "all"),
     _worker_route(FORECAST_PATH, query_handler(forecast.forecast)),
-    _worker_route("/v1/what-if/node-loss/{name}", query_handler(forecast.node_loss)),
-    _worker_route("/v1/what-if/quorum-loss", query_handler(forecast.quorum_loss)),
-    _worker_route("/v1/what-if/site-loss/{name}", query_handler(forecast.site_loss)),
-    _worker_route("/v1/what-if/domain-loss/{name}", query_handler(forecast.domain_loss)),
+    _worker_route("/v1/what-if/node-loss/{name}", query_handler(forecast.preview_node_loss)),
+    _worker_route("/v1/what-if/quorum-loss", query_handler(forecast.preview_quorum_loss)),
+    _worker_route("/v1/what-if/site-loss/{name}", query_handler(forecast.preview_site_loss)),
+    _worker_route("/v1/what-if/domain-loss/{name}", query_handler(forecast.preview_domain_loss)),
     _read_route("/v1/nodes/{name}/explanation", query_handler(explain.explain_node_view)),
     _administrator_route(
         "PATCH",
         "/v1/nodes/{name}",
-        command_handler(node_properties.change_node, lambda view, done: wait.node_vote_removed(node_of(view, done))),
+        command_handler(node_properties.change_node, lambda view, done: wait.until_vote_removed(node_of(view, done))),
     ),
     _operator_route("/v1/nodes/{name}/pause", command_handler(nodes.pause_node)),
     _operator_route("/v1/nodes/{name}/resume", command_handler(nodes.resume_node)),
-    _operator_route("/v1/nodes/{name}/maintenance", command_handler(maintenance.maintain_node)),
+    _operator_route("/v1/nodes/{name}/maintenance", command_handler(maintenance.set_node_maintenance)),
     _operator_route(
         "/v1/nodes/{name}/drain",
-        command_handler(nodes.drain_node, lambda view, done: wait.node_drained(node_of(view, done))),
+        command_handler(nodes.drain_node, lambda view, done: wait.until_node_drained(node_of(view, done))),
     ),
     _operator_route("/v1/nodes/{name}/stop", node_handlers.stop_node, runs_on_named_node=True),
     _operator_route(
@@ -269,7 +269,9 @@ _SINGLE_ROUTES: Final = (
     ),
     _operator_route(
         "/v1/nodes/{name}/upgrade",
-        command_handler(upgrade_node.upgrade_node, lambda view, done: upgrade_node.node_upgraded(node_of(view, done))),
+        command_handler(
+            upgrade_node.upgrade_node, lambda view, done: upgrade_node.until_node_upgraded(node_of(view, done))
+        ),
     ),
     _operator_route("/v1/nodes/{name}/clear-quarantine", command_handler(clear_quarantine)),
     _operator_route("/v1/nodes/{name}/confirm-off", node_handlers.confirm_off),
@@ -279,7 +281,7 @@ _SINGLE_ROUTES: Final = (
         "POST",
         "/v1/nodes/{name}/rebuild-member",
         command_handler(
-            rebuild_member.rebuild_member, lambda view, done: rebuild_member.node_rebuilt(node_of(view, done))
+            rebuild_member.rebuild_member, lambda view, done: rebuild_member.until_member_rebuilt(node_of(view, done))
         ),
     ),
     _administrator_route("POST", "/v1/nodes/{name}/evict", node_handlers.evict_node),
@@ -318,7 +320,7 @@ _SINGLE_ROUTES: Final = (
     # Not GET: clients retry a GET if the response is lost, which would send the message twice.
     Route("POST", "/v1/alert-receivers/{name}/test", Role.OPERATOR, support_handlers.check_receiver),
     _read_route("/v1/groups", paged_handler(objects.list_groups), *PAGE_PARAMETERS),
-    _read_route("/v1/places", threaded_handler(places.list_places)),
+    _read_route("/v1/places", threaded_handler(places.list_candidate_nodes)),
     _administrator_route("POST", "/v1/groups", command_handler(group.create_group)),
     _read_route("/v1/groups/{name}", object_handlers.show_group, "all"),
     _administrator_route("PATCH", "/v1/groups/{name}", command_handler(group.change_group)),
@@ -329,27 +331,31 @@ _SINGLE_ROUTES: Final = (
     _operator_route("/v1/groups/{name}/start", group_handlers.start_group, "ignore_locked", "now", "to", "accept_loss"),
     _operator_route(
         "/v1/groups/{name}/stop",
-        command_handler(group.group_offline, lambda _, done: wait.group_offline(done.id)),
+        command_handler(group.stop_group, lambda _, done: wait.until_group_offline(done.id)),
         "ignore_locked",
         "force",
     ),
     _operator_route(
         "/v1/groups/{name}/restart",
-        command_handler(restart.restart_group, restart.restarted(wait.group_online), steady=True),
+        command_handler(restart.restart_group, restart.until_restarted(wait.until_group_online), steady=True),
         "ignore_locked",
     ),
     _operator_route(
-        "/v1/groups/{name}/restart-replica", command_handler(replicas.restart_replica, replicas.replica_is_back)
+        "/v1/groups/{name}/restart-replica", command_handler(replicas.restart_replica, replicas.until_replica_recovered)
     ),
     _administrator_route(
-        "POST", "/v1/groups/{name}/rebuild-replica", command_handler(replicas.rebuild_replica, replicas.replica_is_back)
+        "POST",
+        "/v1/groups/{name}/rebuild-replica",
+        command_handler(replicas.rebuild_replica, replicas.until_replica_recovered),
     ),
     _operator_route("/v1/groups/{name}/move", group_handlers.move_group, "ignore_locked"),
     _operator_route(
         "/v1/groups/{name}/cancel-move",
-        command_handler(move.cancel_move, lambda _, done: wait.group_moved(done.id, done.operation, lambda _: True)),
+        command_handler(
+            move.cancel_move, lambda _, done: wait.until_group_moved(done.id, done.operation, lambda _: True)
+        ),
     ),
-    _operator_route("/v1/groups/{name}/maintenance", command_handler(maintenance.maintain_group)),
+    _operator_route("/v1/groups/{name}/maintenance", command_handler(maintenance.set_group_maintenance)),
     _administrator_route("PUT", "/v1/groups/{name}/dependency", command_handler(group_sets.set_group_dependency)),
     _read_route("/v1/fault-domains", query_handler(fault_domains.list_fault_domains)),
     _administrator_route("POST", "/v1/fault-domains", command_handler(fault_domains.create_fault_domain)),
@@ -368,7 +374,9 @@ _SINGLE_ROUTES: Final = (
     _administrator_route(
         "DELETE",
         "/v1/resource-types/{name}",
-        command_handler(registered_types.unregister_type, lambda _, done: registered_types.nodes_know_type(done.id)),
+        command_handler(
+            registered_types.unregister_type, lambda _, done: registered_types.until_type_distributed(done.id)
+        ),
     ),
     # An administrator can already run any program on every node, so these checks reveal nothing new.
     Route("POST", "/v1/can-run", Role.ADMINISTRATOR, can_run_handlers.can_run),
@@ -379,7 +387,7 @@ _SINGLE_ROUTES: Final = (
     Route("GET", "/v1/resources/{name}/log", Role.OPERATOR, support_handlers.resource_log, ("limit", "after")),
     _read_route("/v1/resources/{name}", object_handlers.show_resource, "all"),
     _administrator_route(
-        "POST", "/v1/groups/{name}/adopt", command_handler(adoption.adopt_data, adoption.data_adopted)
+        "POST", "/v1/groups/{name}/adopt", command_handler(adoption.adopt_data, adoption.until_data_adopted)
     ),
     Route(
         "POST",
@@ -412,22 +420,22 @@ _SINGLE_ROUTES: Final = (
     _administrator_route("DELETE", "/v1/resources/{name}/checkpoints", cluster_handlers.remove_checkpoint, "path"),
     _operator_route(
         "/v1/resources/{name}/start",
-        command_handler(resource.resource_online, lambda _, done: wait.resource_online(done.id), steady=True),
+        command_handler(resource.start_resource, lambda _, done: wait.until_resource_online(done.id), steady=True),
         "ignore_locked",
     ),
     _operator_route(
         "/v1/resources/{name}/stop",
-        command_handler(resource.resource_offline, lambda _, done: wait.resource_offline(done.id)),
+        command_handler(resource.stop_resource, lambda _, done: wait.until_resource_offline(done.id)),
         "ignore_locked",
     ),
     _operator_route(
         "/v1/resources/{name}/restart",
-        command_handler(restart.restart_resource, restart.restarted(wait.resource_online), steady=True),
+        command_handler(restart.restart_resource, restart.until_restarted(wait.until_resource_online), steady=True),
         "ignore_locked",
     ),
     _operator_route(
         "/v1/resources/{name}/fail",
-        command_handler(resource.resource_fail, lambda _, done: wait.resource_failed(done.id, done.operation)),
+        command_handler(resource.fail_resource, lambda _, done: wait.until_resource_failed(done.id, done.operation)),
     ),
     _operator_route("/v1/resources/{name}/maintenance", group_handlers.maintain_resource),
     _read_route("/v1/properties", cluster_handlers.list_properties, "kind", "object"),

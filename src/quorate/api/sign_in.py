@@ -72,7 +72,11 @@ class SessionManager:
         view = self._context.view
         known = view.sessions.get(own)
         user = sessions.caller_of_session(view, known.record if known else self._local_sessions.get(own), now_s)
-        if user is not None and known is not None and (later := sessions.extended(known.record, now_s)) is not None:
+        if (
+            user is not None
+            and known is not None
+            and (later := sessions.extend_session(known.record, now_s)) is not None
+        ):
             key = keys.SESSION + own
             task = start_task(self._extend(key, guard(key, known), later), "longer session")
             self._extensions.add(task)
@@ -87,9 +91,9 @@ class SessionManager:
     async def sign_in(self, request: SignInRequest) -> SignInResponse:
         """Start a session for a user with a valid password or link. Raises Refused."""
         session = session_text(secrets.token_urlsafe(SECRET_BYTES), request.source)
-        own = sessions.hash_of(session)
+        own = sessions.token_hash(session)
         if request.code:
-            code = sessions.hash_of(request.code)
+            code = sessions.token_hash(request.code)
             if request.only_look:
                 link = sessions.valid_link(self._context.view, code, self._context.wall_time_s()).record
                 return SignInResponse(session="", name=link.name, role=link.role, ends_s=link.until_s)
@@ -105,13 +109,13 @@ class SessionManager:
         try:
             await execute(
                 self._context,
-                lambda view, _: sessions.begin_session(view, own, begun),
+                lambda view, _: sessions.create_session(view, own, begun),
                 new_change_context(self._context, name, ""),
             )
         except (TemporarilyRefused, ChangeOutcomeUnknown):
             reading = sessions.new_session(name, "viewer", credential, request.source, begun.began_s)
             valid = valid_credentials(self._context.view, reading.began_s)
-            for unneeded in sessions.unneeded_sessions(self._local_sessions, reading, valid):
+            for unneeded in sessions.sessions_to_delete(self._local_sessions, reading, valid):
                 del self._local_sessions[unneeded]
             self._local_sessions[own] = reading
             return self._report_sign_in(session, reading, "password", only_here=True)
@@ -176,7 +180,7 @@ class SessionManager:
 def _session_of(request: Request) -> str:
     """Return the hash of the request's session token, or "" if it has none."""
     header = request.headers.get("authorization", "")
-    return sessions.hash_of(header.removeprefix(BEARER)) if header.startswith(BEARER) else ""
+    return sessions.token_hash(header.removeprefix(BEARER)) if header.startswith(BEARER) else ""
 
 
 async def hash_new_password(password: str) -> str:

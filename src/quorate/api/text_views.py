@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.control.execution.list_part import MAX_LIMIT
+from quorate.control.execution.list_part import MAX_PAGE_SIZE
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import Value
 from quorate.model.problems import Refused, error, quoted
@@ -48,7 +48,7 @@ def check_length(path: str, view: ClusterView, limit: int | None) -> None:
         "/v1/groups": len(view.stored_groups),
         "/v1/resources": len(view.stored_resources),
     }
-    if min(objects.get(path, 0), limit or MAX_LIMIT) > MAX_OBJECTS:
+    if min(objects.get(path, 0), limit or MAX_PAGE_SIZE) > MAX_OBJECTS:
         raise _too_long()
 
 

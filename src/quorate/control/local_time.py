@@ -17,7 +17,7 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 
-NONE: Final[Mapping[int, float]] = MappingProxyType({})
+NO_TIMES: Final[Mapping[int, float]] = MappingProxyType({})
 
 
 def zone_of(name: str) -> tzinfo | None:
@@ -29,7 +29,7 @@ def zone_of(name: str) -> tzinfo | None:
 
 
 def decision_time_at(
-    view: ClusterView, wall_s: float, up_since_s: Mapping[int, float], joining_since_s: Mapping[int, float] = NONE
+    view: ClusterView, wall_s: float, up_since_s: Mapping[int, float], joining_since_s: Mapping[int, float] = NO_TIMES
 ) -> DecisionTime:
     """Build the `DecisionTime` for this Unix time."""
     zone = zone_of(view.cluster_spec.time_zone)

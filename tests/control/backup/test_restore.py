@@ -18,7 +18,7 @@ from quorate.control.backup.backup import take_backup
 from quorate.control.backup.restore import restore
 from quorate.control.cluster.properties import change_cluster
 from quorate.control.execution.executor import TemporarilyRefused
-from quorate.control.groups.group import create_group, delete_group, group_offline, group_online
+from quorate.control.groups.group import create_group, delete_group, start_group, stop_group
 from quorate.control.groups.group_sets import change_set, create_set, delete_set
 from quorate.control.groups.resource_definition import change_resource
 from quorate.model import keys
@@ -217,12 +217,12 @@ async def test_deleted_object_gets_its_keys_back_and_an_existing_one_keeps_newer
 
 async def test_restored_group_is_offline_unless_its_previous_state_is_requested(world: NodeInMemory) -> None:
     await make(world, "web")
-    await run(world, lambda v, o: group_online(v, "web", o))
+    await run(world, lambda v, o: start_group(v, "web", o))
     archive = await kept(world)
     await alone(world)
     group = world.group_id("web")
     for restore_group_states in (False, True):
-        await run(world, lambda v, o: group_offline(v, "web", o))
+        await run(world, lambda v, o: stop_group(v, "web", o))
         await run(world, lambda v, o: delete_group(v, "web", o, with_resources=True))
         await put_back(world, archive, restore_group_states=restore_group_states)
         assert world.view.intent(group).persistent_state is restore_group_states
@@ -235,7 +235,7 @@ async def test_restore_changes_an_online_group_only_with_force_and_stops_it_firs
     request = ResourceChange(properties={"command_line": "/bin/false"})
     await run(world, lambda v, o: change_resource(v, "web-app", request, o))
     for name in ("web", "same"):
-        await run(world, lambda v, o, name=name: group_online(v, name, o))  # type: ignore[misc]
+        await run(world, lambda v, o, name=name: start_group(v, name, o))  # type: ignore[misc]
         await world.assign(name, 2)
         await world.report_desired_states(name)
     assert await refused(world, archive) == {"cluster_node_up", "restore_needs_group_offline"}
@@ -261,7 +261,7 @@ async def test_restore_starts_stopped_groups_again_if_another_group_does_not_sto
     for name in ("mail", "web"):
         request = ResourceChange(properties={"command_line": "/bin/false"}, common={"stop_failure_action": "hold"})
         await run(world, lambda v, o, n=f"{name}-app", r=request: change_resource(v, n, r, o))  # type: ignore[misc]
-        await run(world, lambda v, o, name=name: group_online(v, name, o))  # type: ignore[misc]
+        await run(world, lambda v, o, name=name: start_group(v, name, o))  # type: ignore[misc]
         await world.assign(name, 2)
         await world.report_desired_states(name)
     first, second = sorted(("mail", "web"), key=world.group_id)
@@ -284,7 +284,7 @@ async def test_failed_restore_names_the_groups_that_it_left_offline(world: NodeI
     archive = await kept(world)
     request = ResourceChange(properties={"command_line": "/bin/false"})
     await run(world, lambda v, o: change_resource(v, "web-app", request, o))
-    await run(world, lambda v, o: group_online(v, "web", o))
+    await run(world, lambda v, o: start_group(v, "web", o))
     await world.assign("web", 2)
     await world.report_desired_states("web")
     restoring = asyncio.create_task(put_back(world, archive, force=True))

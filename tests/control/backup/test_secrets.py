@@ -12,7 +12,7 @@ from quorate.control.backup.restore import restore
 from quorate.control.cluster.alert_receivers import change_receiver, create_receiver
 from quorate.control.cluster.fence_devices import change_device, create_device, delete_device, show_device
 from quorate.control.execution.change import ChangeResult
-from quorate.control.execution.secret_values import decrypt_secrets, encrypt_again
+from quorate.control.execution.secret_values import decrypt_secrets, reencrypt
 from quorate.control.history.past_changes import read_history, show_change
 from quorate.control.queries.status import cluster_status
 from quorate.model.backup.restore import RestoreRequest
@@ -99,7 +99,7 @@ async def test_previous_key_still_opens_secrets_after_a_new_key_was_added(world:
     previous = file.read_bytes()
     file.write_bytes(previous + new_key())
     assert pin(world) == "hush"
-    renewed = encrypt_again(pdu(world), world.secret_keys, world.secret_keys)
+    renewed = reencrypt(pdu(world), world.secret_keys, world.secret_keys)
     assert renewed.secrets["pin"].set_by == pdu(world).secrets["pin"].set_by
     file.write_bytes(file.read_bytes().removeprefix(previous))
     assert decrypt_secrets(renewed, world.secret_keys) == {"pin": "hush"}

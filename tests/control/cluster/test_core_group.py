@@ -10,7 +10,7 @@ from quorate.adapters import pki
 from quorate.control.cluster import certificate
 from quorate.control.cluster.properties import change_cluster, rename_cluster
 from quorate.control.cluster.replace_keys import replace_keys
-from quorate.control.cluster.users import endpoints, servers
+from quorate.control.cluster.users import endpoints, server_key_hashes
 from quorate.control.groups import group_sets
 from quorate.control.nodes.evict import evict_node
 from quorate.control.queries.status import cluster_status
@@ -135,7 +135,7 @@ def given(world: NodeInMemory, *names: str) -> Command:
     text, key = sign_for_cluster(world.signer._file_paths.pki, names)
     request = GivenCertificate(certificate=text, key=key)
     assert pki.is_key_pair(text.encode(), key.encode())
-    return lambda view, change_context: certificate.use_given_certificate(view, request, change_context)
+    return lambda view, change_context: certificate.use_custom_certificate(view, request, change_context)
 
 
 async def test_certificate_is_renewed_for_a_new_address_before_its_end_and_after_an_eviction(
@@ -148,9 +148,9 @@ async def test_certificate_is_renewed_for_a_new_address_before_its_end_and_after
     await made_certificate(world)
     current = world.view.cluster_certificate
     assert current is not None
-    assert current.record.public_key in servers(world.view)
-    assert not certificate.needs_new_certificate(world.view, current.record.expires_s - certificate.RENEW_S - 1)
-    assert certificate.needs_new_certificate(world.view, current.record.expires_s - certificate.RENEW_S + 1)
+    assert current.record.public_key in server_key_hashes(world.view)
+    assert not certificate.needs_new_certificate(world.view, current.record.expires_s - certificate.RENEW_BEFORE_S - 1)
+    assert certificate.needs_new_certificate(world.view, current.record.expires_s - certificate.RENEW_BEFORE_S + 1)
     await run(world, replace_keys)
     assert not certificate.needs_new_certificate(world.view, now_s), "the shared keys are still being replaced"
     await world.put((keys.KEY_CHANGE, KeyChange(number=2, step="done")))
@@ -171,7 +171,7 @@ async def test_certificate_of_the_site_stays_and_its_problems_are_reported(world
     assert "site_certificate_known" in [problem.code for problem in evicted.warnings]
     await world.put((keys.KEY_CHANGE, KeyChange(number=2, step="done")))
     assert "site_certificate_known" in {problem.code for problem in cluster_status(world).problems}
-    await run(world, certificate.use_own_certificate)
+    await run(world, certificate.reset_certificate)
     assert certificate.needs_new_certificate(world.view, world.wall_time_s())
 
 

@@ -17,7 +17,7 @@ from quorate.control.execution.executor import new_change_context
 from quorate.control.history.past_changes import read_history
 from quorate.control.history.revert import revert_change
 from quorate.control.nodes.properties import change_node
-from quorate.control.queries.forecast import domain_loss, forecast
+from quorate.control.queries.forecast import forecast, preview_domain_loss
 from quorate.model.base import decode, encode
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
@@ -139,9 +139,9 @@ async def test_forecast_covers_the_loss_of_a_rack_with_several_nodes(world: Node
     assert [(loss.kind, loss.lost, loss.keeps_majority) for loss in found.losses if loss.kind != "node"] == [
         ("rack", "rack1", False)
     ]
-    assert not domain_loss(world, "Rack1").keeps_majority
-    assert domain_loss(world, "rack2").keeps_majority
+    assert not preview_domain_loss(world, "Rack1").keeps_majority
+    assert preview_domain_loss(world, "rack2").keeps_majority
     await create(world, "empty")
     with pytest.raises(Refused) as refused:
-        domain_loss(world, "empty")
+        preview_domain_loss(world, "empty")
     assert [p.code for p in refused.value.problems] == ["fault_domain_empty"]

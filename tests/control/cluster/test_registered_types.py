@@ -16,7 +16,7 @@ from in_memory.task_context import GivenContext
 
 from quorate.control.backup.backup import take_backup
 from quorate.control.backup.restore import restore
-from quorate.control.cluster.registered_types import nodes_know_type, register_type, unregister_type
+from quorate.control.cluster.registered_types import register_type, unregister_type, until_type_distributed
 from quorate.control.execution.executor import PreviewOnly, execute, new_change_context
 from quorate.control.execution.resource_types import NO_TYPES
 from quorate.control.execution.wait import wait_for
@@ -77,7 +77,7 @@ async def let_node_follow(world: NodeInMemory, root: Path, node: int = 1) -> Non
     task.wake.repeat()
     async with asyncio.TaskGroup() as group:
         running = group.create_task(task.run())
-        assert await wait_for(world, nodes_know_type("own"), TIMEOUT_S) == "done"
+        assert await wait_for(world, until_type_distributed("own"), TIMEOUT_S) == "done"
         running.cancel()
 
 
@@ -105,7 +105,7 @@ async def test_type_that_is_registered_once_reaches_a_node_that_was_down(
     monkeypatch.setenv("QUORATE_ROOT", str(second))
     cluster.types = InstalledTypes()
     await cluster.put((keys.member(2), MemberRecord(node=2, state="up", incarnation="2.b")))
-    assert nodes_know_type("own")(cluster.view) == "pending"
+    assert until_type_distributed("own")(cluster.view) == "pending"
     await let_node_follow(cluster, second, node=2)
     versions = {"own": version_of(CODE.encode())}
     assert [cluster.view.types[node].record for node in (1, 2)] == [

@@ -115,11 +115,11 @@ async def test_machine_can_join_only_with_compatible_software(world: NodeInMemor
     )
     key = enrolment.token_key(request.secret)
 
-    async def enrol() -> enrolment.Enrolled:
+    async def enrol() -> enrolment.JoinResult:
         return await execute_with_snapshot(
             world,
             (key,),
-            lambda v, snapshot, o: enrolment.enrol(v, request, snapshot.get(key), "hash", o),
+            lambda v, snapshot, o: enrolment.enroll(v, request, snapshot.get(key), "hash", o),
             new_change_context(world, "machine", "join"),
         )
 

@@ -9,7 +9,7 @@ from in_memory.commands_run import make_group, make_resource, properties_of, run
 from in_memory.node_in_memory import NodeInMemory
 
 from quorate.api.stream import event_stream
-from quorate.control.events.describe import EventDescriptions
+from quorate.control.events.describe import EventDetector
 from quorate.control.events.event import ClusterEvent
 from quorate.control.events.stream import EventBus
 from quorate.control.execution import wait
@@ -40,7 +40,7 @@ async def web(world: NodeInMemory) -> str:
 
 
 async def online(world: NodeInMemory) -> None:
-    await run(world, lambda v, o: groups.group_online(v, "web", o))
+    await run(world, lambda v, o: groups.start_group(v, "web", o))
 
 
 def newest_events(world: NodeInMemory, count: int) -> list[tuple[str, str]]:
@@ -104,7 +104,7 @@ async def test_group_sets_fence_devices_and_quorum_settings_are_told(world: Node
 async def test_quarantine_is_told_also_after_the_replica_was_read_again(world: NodeInMemory, whole: bool) -> None:
     """`whole`: nobody knows which keys changed, as after a gap in what the database tells."""
     view, limit = world.view, threshold(world.view)
-    descriptions = EventDescriptions()
+    descriptions = EventDetector()
     descriptions.describe(view, None)
     for failures, expected in (
         ([0.0] * limit, "node_quarantined"),
@@ -186,12 +186,12 @@ async def test_subscription_ends_when_the_event_stream_closes() -> None:
 async def test_wait_for_online_ends_when_the_group_is_online(world: NodeInMemory) -> None:
     group = await web(world)
     await online(world)
-    waiting = asyncio.create_task(wait_for(world, wait.group_online(group), 30))
+    waiting = asyncio.create_task(wait_for(world, wait.until_group_online(group), 30))
     await world.report_states("web", {"site": "starting"})
     assert not waiting.done()
     await world.report_states("web", {"site": "online"})
     assert await waiting == "done"
-    assert await wait_for(world, wait.group_offline(group), 0.01) == "pending"
+    assert await wait_for(world, wait.until_group_offline(group), 0.01) == "pending"
 
 
 @pytest.mark.parametrize("target", [0, 1])
@@ -199,8 +199,8 @@ async def test_wait_for_online_fails_if_somebody_takes_the_group_offline(world: 
     """The command once reported that the group was online, because the group was in its desired state."""
     group = await web(world)
     await online(world)
-    waiting = asyncio.create_task(wait_for(world, wait.group_online(group, target), 30))
-    await run(world, lambda v, o: groups.group_offline(v, "web", o))
+    waiting = asyncio.create_task(wait_for(world, wait.until_group_online(group, target), 30))
+    await run(world, lambda v, o: groups.stop_group(v, "web", o))
     await world.report_desired_states("web")
     assert await waiting == "failed"
 
@@ -210,10 +210,10 @@ async def test_wait_for_online_fails_when_the_group_cannot_fail_over_again(world
     await online(world)
     gives_up = Reason(code="resource_failed_for_good", subject="site")
     await world.report_states("web", {"site": "failed"}, gives_up=gives_up)
-    assert await wait_for(world, wait.group_online(group), 0.01) == "pending", "it may still fail over"
+    assert await wait_for(world, wait.until_group_online(group), 0.01) == "pending", "it may still fail over"
     await world.assign("web", 2, number=2, failovers=(1.0, 2.0))
     await world.report_states("web", {"site": "failed"}, gives_up=gives_up)
-    assert await wait_for(world, wait.group_online(group), 30) == "failed"
+    assert await wait_for(world, wait.until_group_online(group), 30) == "failed"
 
 
 async def test_wait_for_a_move_ends_when_the_group_runs_on_the_target_node(world: NodeInMemory) -> None:
@@ -222,7 +222,7 @@ async def test_wait_for_a_move_ends_when_the_group_runs_on_the_target_node(world
     await world.report_desired_states("web")
     move = MoveRequest(to="node2")
     asked = await run(world, lambda v, o: move_group(v, "web", move, o))
-    waiting = asyncio.create_task(wait_for(world, wait.group_moved(group, asked.operation, {2}.__contains__), 30))
+    waiting = asyncio.create_task(wait_for(world, wait.until_group_moved(group, asked.operation, {2}.__contains__), 30))
     await world.assign("web", 1, number=2, phase="stop", to=2, cause="moved")
     intent = world.view.intent(group)
     await world.assign("web", 2, number=3, cause="moved")
@@ -237,7 +237,7 @@ async def test_wait_for_a_move_fails_if_the_group_runs_on_its_previous_node_agai
     await online(world)
     await world.report_desired_states("web")
     asked = await run(world, lambda v, o: move_group(v, "web", MoveRequest(to="node2"), o))
-    waiting = asyncio.create_task(wait_for(world, wait.group_moved(group, asked.operation, {2}.__contains__), 30))
+    waiting = asyncio.create_task(wait_for(world, wait.until_group_moved(group, asked.operation, {2}.__contains__), 30))
     intent = world.view.intent(group)
     await world.assign("web", 2, number=2, cause="moved")
     await world.put((keys.INTENT_GROUP + group, type(intent)(persistent_state=True)))
@@ -264,7 +264,7 @@ async def test_drain_pauses_the_node_and_is_complete_when_its_groups_have_left(
     await run(world, lambda v, o: nodes.drain_node(v, "node1", drain, o))
     assert world.view.node_intent(1).paused
     assert drain_of(world, "node1") == ("draining", 2)
-    waiting = asyncio.create_task(wait_for(world, wait.node_drained(1), 30))
+    waiting = asyncio.create_task(wait_for(world, wait.until_node_drained(1), 30))
     await world.assign("web", 1, number=2, phase="stop", to=2, cause="drained")
     assert not waiting.done()
     await world.assign("web", 2, number=3, cause="drained")
@@ -277,7 +277,7 @@ async def test_drain_fails_and_the_node_stays_paused_if_no_node_can_take_the_gro
     await web(world)
     await run(world, lambda v, o: nodes.drain_node(v, "node1", DrainRequest(), o))
     await world.put(*[(f"{keys.INTENT_NODE}{node}", NodeIntent(paused=True)) for node in (2, 3)])
-    assert await wait_for(world, wait.node_drained(1), 30) == "failed"
+    assert await wait_for(world, wait.until_node_drained(1), 30) == "failed"
     assert drain_of(world, "node1") == ("failed", -1)
     assert world.view.node_intent(1).paused
 
@@ -287,13 +287,13 @@ async def test_wait_for_offline_ignores_states_that_were_reported_before_the_req
     group = await web(world)
     await world.report_states("web", {"site": "offline"})
     await online(world)
-    await run(world, lambda v, o: groups.group_offline(v, "web", o))
-    assert await wait_for(world, wait.group_offline(group), 0.01) == "pending"
+    await run(world, lambda v, o: groups.stop_group(v, "web", o))
+    assert await wait_for(world, wait.until_group_offline(group), 0.01) == "pending"
     site = next(iter(world.view.resources))
-    assert await wait_for(world, wait.resource_offline(site), 0.01) == "pending"
+    assert await wait_for(world, wait.until_resource_offline(site), 0.01) == "pending"
     await world.report_states("web", {"site": "offline"})
-    assert await wait_for(world, wait.group_offline(group), 30) == "done"
-    assert await wait_for(world, wait.resource_offline(site), 30) == "done"
+    assert await wait_for(world, wait.until_group_offline(group), 30) == "done"
+    assert await wait_for(world, wait.until_resource_offline(site), 30) == "done"
 
 
 async def test_wait_for_online_ignores_a_failure_before_the_request(world: NodeInMemory) -> None:
@@ -302,20 +302,20 @@ async def test_wait_for_online_ignores_a_failure_before_the_request(world: NodeI
     gives_up = Reason(code="resource_failed_for_good", subject="site")
     await world.assign("web", 1, number=9, cause="resource_failed", failovers=(1.0, 2.0))
     await world.report_states("web", {"site": "failed"}, gives_up=gives_up)
-    assert await wait_for(world, wait.group_online(group), 0.01) == "failed"
+    assert await wait_for(world, wait.until_group_online(group), 0.01) == "failed"
     await online(world)
-    assert await wait_for(world, wait.group_online(group), 0.01) == "pending"
+    assert await wait_for(world, wait.until_group_online(group), 0.01) == "pending"
 
 
 async def test_wait_for_a_requested_failure_fails_if_the_resource_does_not_exist(world: NodeInMemory) -> None:
     await web(world)
-    assert await wait_for(world, wait.resource_failed("gone", "request"), 30) == "failed"
+    assert await wait_for(world, wait.until_resource_failed("gone", "request"), 30) == "failed"
 
 
 async def test_node_counts_as_heard_while_there_is_no_report_of_the_sentinel(world: NodeInMemory) -> None:
     """Without a report of the sentinel, it is unknown if the other node has ended."""
     assert world.report() is None
-    waiting = asyncio.create_task(wait.wait_until_silent(world, 2, 1.0))
+    waiting = asyncio.create_task(wait.wait_for_heartbeats_to_stop(world, 2, 1.0))
     await asyncio.sleep(0)
     world.now_s += 2.0
     assert await waiting == "pending"
@@ -326,5 +326,5 @@ async def test_wait_for_online_fails_if_the_group_has_no_resources(world: NodeIn
     await world.assign("web", 1)
     await online(world)
     await world.report_desired_states("web")
-    assert await wait_for(world, wait.group_online(made.id), 30) == "failed"
-    assert await wait_for(world, wait.group_moved(made.id, "", {1}.__contains__), 30) == "done", "it can be moved"
+    assert await wait_for(world, wait.until_group_online(made.id), 30) == "failed"
+    assert await wait_for(world, wait.until_group_moved(made.id, "", {1}.__contains__), 30) == "done", "it can be moved"

@@ -8,8 +8,8 @@ from in_memory.node_in_memory import NodeInMemory
 from in_memory.small_views import Cluster
 
 from quorate.control.execution.executor import TemporarilyRefused
-from quorate.control.execution.wait import node_stopped
-from quorate.control.nodes.drills import drill_ended
+from quorate.control.execution.wait import until_node_stopped
+from quorate.control.nodes.drills import until_drill_ended
 from quorate.model import keys
 from quorate.model.drills import Drill, DrillState
 
@@ -30,12 +30,12 @@ async def test_change_is_refused_with_the_alarm_of_the_database(world: NodeInMem
 )
 def test_wait_for_a_drill_is_done_only_if_the_drill_has_succeeded(state: DrillState, outcome: str) -> None:
     cluster = Cluster()
-    assert drill_ended("d")(cluster.view) == "pending"
+    assert until_drill_ended("d")(cluster.view) == "pending"
     cluster.put(keys.DRILL + "d", Drill(id="d", kind="drain", node=1, requested_s=1.0, state=state))
-    assert drill_ended("d")(cluster.view) == outcome
+    assert until_drill_ended("d")(cluster.view) == outcome
 
 
 def test_wait_for_the_stop_of_a_node_is_done_when_the_node_is_down() -> None:
     cluster = Cluster()
     cluster.member(2, up=False)
-    assert [node_stopped(node)(cluster.view) for node in (1, 2)] == ["pending", "done"]
+    assert [until_node_stopped(node)(cluster.view) for node in (1, 2)] == ["pending", "done"]

@@ -11,7 +11,7 @@ from in_memory.node_in_memory import NodeInMemory
 from twins.store_memory import Fault
 
 from quorate.control.execution import executor
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.control.groups import group as groups
 from quorate.control.groups import resource as resources
@@ -42,11 +42,11 @@ async def refused(world: NodeInMemory, command: Command) -> dict[str, str]:
 
 
 def online(world: NodeInMemory, name: str = "web") -> Command:
-    return lambda view, change_context: groups.group_online(view, name, change_context)
+    return lambda view, change_context: groups.start_group(view, name, change_context)
 
 
 def offline(name: str = "web") -> Command:
-    return lambda view, change_context: groups.group_offline(view, name, change_context)
+    return lambda view, change_context: groups.stop_group(view, name, change_context)
 
 
 def move(to: str = "") -> Command:
@@ -285,24 +285,24 @@ async def test_single_resource_can_go_offline_and_online_and_is_deleted_only_if_
     await running(world)
     site = show_resource(world, "site")
 
-    def take(verb: Callable[..., Change[ChangeResult]]) -> Command:
+    def take(verb: Callable[..., Transaction[ChangeResult]]) -> Command:
         return lambda v, o: verb(v, "site", o)
 
     def delete() -> Command:
         return lambda v, o: resources.delete_resource(v, "site", o, drop_dependencies=False)
 
     assert "resource_not_offline" in await refused(world, delete())
-    await run(world, take(resources.resource_offline))
+    await run(world, take(resources.stop_resource))
     group = world.group_id("web")
     assert world.view.intent(group).own_states == {site.id: False}
     assert "resource_not_offline" in await refused(world, delete()), "still online"
-    await run(world, take(resources.resource_online))
+    await run(world, take(resources.start_resource))
     assert world.view.intent(group).own_states == {}
-    await run(world, take(resources.resource_offline))
+    await run(world, take(resources.stop_resource))
     await world.report_desired_states("web")
     await run(world, delete())
     assert site.id not in world.view.intent(group).own_states
-    found = await refused(world, take(resources.resource_offline))
+    found = await refused(world, take(resources.stop_resource))
     assert "name_unknown" in found
 
 
@@ -311,7 +311,7 @@ async def test_starting_one_resource_of_an_offline_group_starts_only_its_depende
     await make_resource(world, "third")
     await run(world, offline())
     await world.report_desired_states("web")
-    await run(world, lambda v, o: resources.resource_online(v, "site", o))
+    await run(world, lambda v, o: resources.start_resource(v, "site", o))
     states = {name: show_resource(world, name).desired_state for name in ("addr", "site", "third")}
     assert states == {"addr": "online", "site": "online", "third": "offline"}
 
@@ -433,10 +433,10 @@ async def test_command_is_decided_again_if_another_change_was_faster(world: Node
     stale = world.view
     calls = 0
 
-    def racing(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+    def racing(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         nonlocal calls
         calls += 1
-        change = groups.group_online(view, "web", change_context)
+        change = groups.start_group(view, "web", change_context)
         if calls == 1:
             intent = next(write for write in change.writes if write.key.startswith(keys.INTENT_GROUP))
             world.engine.engine.commit((), [intent])  # another command is faster
@@ -473,7 +473,7 @@ async def test_status_shows_problems_of_the_database_first(world: NodeInMemory) 
 
 
 async def test_program_without_a_user_is_refused_with_examples_of_the_missing_setting(world: NodeInMemory) -> None:
-    def create(request: NewResource, view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+    def create(request: NewResource, view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         return resource_writing.create_resource(view, request, change_context)
 
     await make_group(world)

@@ -61,7 +61,7 @@ def events_since(world: NodeInMemory, since: int) -> list[tuple[str, str]]:
 @pytest.mark.conformance("GR-03")
 async def test_group_without_resources_is_offline_even_if_it_should_be_online(world: NodeInMemory) -> None:
     assert show_group(world, "mail").state == "offline"
-    await run(world, lambda v, o: groups.group_online(v, "mail", o))
+    await run(world, lambda v, o: groups.start_group(v, "mail", o))
     await world.report_desired_states("mail")
     assert show_group(world, "mail").state == "offline"
 
@@ -124,7 +124,7 @@ async def test_renamed_resource_keeps_its_id_and_its_place_in_dependency_express
 
 @pytest.mark.conformance("DP-01")
 async def test_online_request_for_a_resource_includes_its_providers_and_no_others(world: NodeInMemory) -> None:
-    await run(world, lambda v, o: resources.resource_online(v, "a", o))
+    await run(world, lambda v, o: resources.start_resource(v, "a", o))
     assert {name for name in "abcxy" if show_resource(world, name).desired_state == "online"} == {"a", "x", "y"}
 
 
@@ -150,7 +150,7 @@ async def test_resource_moves_to_another_group_together_with_all_connected_resou
 
 async def test_offline_resource_stays_offline_after_it_moves_to_an_online_group(world: NodeInMemory) -> None:
     await make_resource(world, "z", group="mail")
-    await run(world, lambda v, o: groups.group_online(v, "mail", o))
+    await run(world, lambda v, o: groups.start_group(v, "mail", o))
     await world.report_desired_states("mail")
     await run(world, regroup(world, "c", "mail"))
     assert (show_resource(world, "c").desired_state, show_resource(world, "z").desired_state) == ("offline", "online")
@@ -167,10 +167,10 @@ async def test_resource_can_change_its_group_only_if_both_are_on_the_same_active
 
 
 async def test_resource_that_runs_or_should_run_cannot_move_to_another_group(world: NodeInMemory) -> None:
-    await run(world, lambda v, o: groups.group_online(v, "web", o))
+    await run(world, lambda v, o: groups.start_group(v, "web", o))
     assert await refused(world, regroup(world, "b", "mail")) == ["moving_resource_not_offline"] * 4
     await world.report_desired_states("web")
-    await run(world, lambda v, o: groups.group_offline(v, "web", o))
+    await run(world, lambda v, o: groups.stop_group(v, "web", o))
     assert await refused(world, regroup(world, "c", "mail")) == ["moving_resource_not_offline"], (
         "the order alone stops nothing"
     )
@@ -262,7 +262,7 @@ async def prepare_copying(world: NodeInMemory) -> None:
 @pytest.mark.conformance("RS-14")
 async def test_copy_of_a_resource_has_the_same_settings_but_is_offline(world: NodeInMemory) -> None:
     await prepare_copying(world)
-    await run(world, lambda v, o: groups.group_online(v, "web", o))
+    await run(world, lambda v, o: groups.start_group(v, "web", o))
     await world.report_desired_states("web")
     done = await run(world, copy(world, "a", name="a2", properties={"command_line": "/bin/sleep 8"}))
     assert [problem.code for problem in done.warnings] == ["checkpoint_shared"]
@@ -361,8 +361,8 @@ async def test_second_resource_is_refused_if_its_type_allows_only_one_instance(w
 
 
 async def test_resource_that_changes_its_group_leaves_no_desired_state_behind(world: NodeInMemory) -> None:
-    await run(world, lambda v, o: groups.group_online(v, "web", o))
-    await run(world, lambda v, o: resources.resource_offline(v, "c", o))
+    await run(world, lambda v, o: groups.start_group(v, "web", o))
+    await run(world, lambda v, o: resources.stop_resource(v, "c", o))
     await world.report_desired_states("web")
     assert world.view.intent(world.group_id("web")).own_states
     await run(world, regroup(world, "c", "mail"))

@@ -9,7 +9,7 @@ import pytest
 from in_memory.commands_run import Command, make_group, make_resource, refused, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets, maintenance
 from quorate.control.groups import move as moving
@@ -32,8 +32,8 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
 def maintain(kind: str, name: str, **given: object) -> Command:
     request = MaintenanceRequest(**given)  # type: ignore[arg-type]
     if kind == "cluster":
-        return lambda v, o: maintenance.maintain_cluster(v, request, o)
-    command = maintenance.maintain_group if kind == "group" else maintenance.maintain_node
+        return lambda v, o: maintenance.set_cluster_maintenance(v, request, o)
+    command = maintenance.set_group_maintenance if kind == "group" else maintenance.set_node_maintenance
     return lambda v, o: command(v, name, request, o)
 
 
@@ -41,7 +41,7 @@ def move(**request: object) -> Command:
     return lambda v, o: moving.move_group(v, "web", MoveRequest(**request), o)  # type: ignore[arg-type]
 
 
-def cancel(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+def cancel(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
     return moving.cancel_move(view, "web", change_context)
 
 
@@ -66,7 +66,7 @@ async def test_maintenance_requires_a_reason_and_prevents_online_and_move_until_
     assert "by ann" in reported.what
     assert "new disks" in reported.what
     await make_resource(world, "r")
-    assert await refused(world, lambda v, o: groups.group_online(v, "web", o)) == {code}
+    assert await refused(world, lambda v, o: groups.start_group(v, "web", o)) == {code}
     assert await refused(world, move(to="node2")) == {code}
     await run(world, maintain(kind, name, on=False))
     assert not (await run(world, maintain(kind, name, on=False))).changed

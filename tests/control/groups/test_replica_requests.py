@@ -9,7 +9,12 @@ from in_memory.commands_run import Command, make_group, problems_of, refused, ru
 from in_memory.database_group import DatabaseGroup
 from in_memory.node_in_memory import NodeInMemory
 
-from quorate.control.groups.replicas import rebuild_replica, replica_is_back, restart_replica, why_not_back
+from quorate.control.groups.replicas import (
+    rebuild_replica,
+    replica_request_problem,
+    restart_replica,
+    until_replica_recovered,
+)
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
@@ -66,7 +71,7 @@ async def test_last_required_replica_is_restarted_with_a_warning_but_not_rebuilt
 async def test_replica_is_back_when_it_has_obeyed_and_the_primary_relies_on_it(world: NodeInMemory) -> None:
     database = await DatabaseGroup(world).start()
     done = await run(world, request("node2", rebuilds=True))
-    outcome = replica_is_back(world.view, done)
+    outcome = until_replica_recovered(world.view, done)
     assert outcome(world.view) == "pending"
     await database.relies_on(1, 3)
     await database.reports(2, request=done.operation, complete=False)
@@ -87,15 +92,15 @@ async def test_replica_is_back_when_it_has_obeyed_and_the_primary_relies_on_it(w
 async def test_request_has_failed_if_its_node_is_lost_or_the_primary_changes_first(world: NodeInMemory) -> None:
     await DatabaseGroup(world).start()
     done = await run(world, request("node2"))
-    outcome = replica_is_back(world.view, done)
+    outcome = until_replica_recovered(world.view, done)
     await world.put(DOWN)
-    assert why_not_back(world.view, done, 0).code == "replica_node_down"
+    assert replica_request_problem(world.view, done, 0).code == "replica_node_down"
     assert outcome(world.view) == "failed"
     await world.put((DOWN[0], replace(DOWN[1], state="up")))
     assert outcome(world.view) == "pending"
     await world.assign("db", 3, number=2)
     assert outcome(world.view) == "failed"
-    assert why_not_back(world.view, done, 0).code == "replica_request_interrupted"
+    assert replica_request_problem(world.view, done, 0).code == "replica_request_interrupted"
 
 
 async def test_of_two_rebuilds_at_once_only_one_is_accepted_in_strict_mode(world: NodeInMemory) -> None:
@@ -130,10 +135,10 @@ async def test_restart_fails_if_a_replica_for_which_commits_wait_does_not_start(
     done = await run(world, request("node2"))
     await database.reports(1, followers=())
     await database.reports(2, problem="an older problem")
-    assert replica_is_back(world.view, done)(world.view) == "pending"
+    assert until_replica_recovered(world.view, done)(world.view) == "pending"
     await database.reports(2, request=done.operation, is_exact=False, problem="no memory")
-    assert replica_is_back(world.view, done)(world.view) == "failed"
-    assert why_not_back(world.view, done, 0).what.endswith("does not follow the primary again: no memory")
+    assert until_replica_recovered(world.view, done)(world.view) == "failed"
+    assert replica_request_problem(world.view, done, 0).what.endswith("does not follow the primary again: no memory")
 
 
 async def test_restart_fails_if_the_replica_starts_only_with_its_previous_settings(world: NodeInMemory) -> None:
@@ -141,5 +146,5 @@ async def test_restart_fails_if_the_replica_starts_only_with_its_previous_settin
     done = await run(world, request("node2"))
     await database.details(2, start_fault="too few huge pages")
     await database.reports(2, request=done.operation)
-    assert replica_is_back(world.view, done)(world.view) == "failed"
-    assert why_not_back(world.view, done, 0).what == "the restart on node2 has failed: too few huge pages"
+    assert until_replica_recovered(world.view, done)(world.view) == "failed"
+    assert replica_request_problem(world.view, done, 0).what == "the restart on node2 has failed: too few huge pages"

@@ -9,7 +9,7 @@ import pytest
 from in_memory.commands_run import Command, make_group, problems_of
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.executor import execute, new_change_context
 from quorate.control.groups import group as groups
 from quorate.control.groups.resource_definition import create_resource
@@ -47,7 +47,7 @@ def change(**properties: PropertyValue) -> Command:
     )
 
 
-def add(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+def add(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
     request = NewResource(
         name="r", group="web", type="Generic Application", properties={"command_line": "/bin/sleep 9", "user": "root"}
     )

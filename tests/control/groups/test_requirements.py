@@ -98,7 +98,7 @@ async def online(world: NodeInMemory) -> list[str]:
     """Request the group online. Return code and place of each problem."""
     command = new_change_context(world, "ann", "")
     try:
-        await execute(world, lambda view, o: groups.group_online(view, "web", o), command)
+        await execute(world, lambda view, o: groups.start_group(view, "web", o), command)
     except Refused as refused:
         assert show_group(world, "web").desired_state == "offline", "nothing has changed"
         return sorted(f"{problem.code} {problem.where}" for problem in refused.problems)

@@ -10,7 +10,7 @@ from in_memory.commands_run import Command, make_group, make_resource, problems_
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.control.execution import wait
-from quorate.control.execution.list_part import ListPart
+from quorate.control.execution.list_part import PageRequest
 from quorate.control.groups import group as groups
 from quorate.control.groups import resource as resources
 from quorate.control.groups.resource_maintenance import set_resource_maintenance
@@ -31,7 +31,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
         await make_resource(made, "db")
         await make_resource(made, "odd", type="misbehaving_types:NotMaintained")
         await made.assign("web", 1)
-        await run(made, lambda v, o: groups.group_online(v, "web", o))
+        await run(made, lambda v, o: groups.start_group(v, "web", o))
         await made.report_desired_states("web")
         yield made
 
@@ -74,7 +74,7 @@ async def test_maintenance_requires_an_online_resource_of_a_type_that_supports_i
     wrong = ["maintenance_duration", "maintenance_without_reason"]
     assert await refused(world, maintain(world, "db", for_s=-1)) == wrong
     assert await refused(world, maintain(world, "odd"), "x") == ["maintenance_not_supported"]
-    await run(world, lambda v, o: resources.resource_offline(v, "db", o))
+    await run(world, lambda v, o: resources.stop_resource(v, "db", o))
     await world.report_desired_states("web")
     assert await refused(world, maintain(world, "db"), "x") == ["resource_not_online"]
     await world.report_states("web", {"db": "starting", "odd": "offline"})
@@ -86,9 +86,9 @@ async def test_maintenance_requires_an_online_resource_of_a_type_that_supports_i
 @pytest.mark.conformance("SP-07")
 async def test_start_and_end_of_resource_maintenance_are_shown_and_recorded(world: NodeInMemory) -> None:
     done = await run(world, maintain(world, for_s=60), "new disks")
-    assert wait.resource_maintained(done.id, on=True)(world.view) == "pending"
+    assert wait.until_resource_maintenance(done.id, on=True)(world.view) == "pending"
     await report_maintenance(world)
-    assert wait.resource_maintained(done.id, on=True)(world.view) == "done"
+    assert wait.until_resource_maintenance(done.id, on=True)(world.view) == "done"
     (reported,) = warned(world)
     assert "resource db is in maintenance since" in reported
     assert "started by ann" in reported
@@ -98,12 +98,12 @@ async def test_start_and_end_of_resource_maintenance_are_shown_and_recorded(worl
     assert "for 60 s more, set by ann: new disks" in why
     await run(world, maintain(world, on=False))
     await report_maintenance(world)
-    assert wait.resource_maintained(done.id, on=False)(world.view) == "done"
+    assert wait.until_resource_maintenance(done.id, on=False)(world.view) == "done"
     assert warned(world) == []
     assert "in_maintenance" not in show_resource(world, "db").flags
     kinds = [event.kind for event in world.recent_events(20)]
     assert kinds.index("resource_maintenance_began") < kinds.index("resource_maintenance_ended")
-    changes = (await list_history(world, ListPart(limit=2), "db")).changes
+    changes = (await list_history(world, PageRequest(limit=2), "db")).changes
     assert {(one.record.verb, one.record.author, one.record.reason) for one in changes} == {
         ("begin-maintenance", "ann", "new disks"),
         ("end-maintenance", "ann", ""),
@@ -123,9 +123,9 @@ async def test_resource_maintenance_ends_after_a_failover_restart_offline_or_tim
         case "restart of the node":
             await world.assign("web", 1, number=2)
         case "offline":
-            await run(world, lambda v, o: resources.resource_offline(v, "db", o))
+            await run(world, lambda v, o: resources.stop_resource(v, "db", o))
         case "group offline":
-            await run(world, lambda v, o: groups.group_offline(v, "web", o))
+            await run(world, lambda v, o: groups.stop_group(v, "web", o))
         case _:
             world.now_s += 61
     assert warned(world) == []
@@ -140,9 +140,9 @@ async def test_resource_maintenance_ends_after_a_failover_restart_offline_or_tim
 async def test_deleted_resource_leaves_no_maintenance_record(world: NodeInMemory) -> None:
     await run(world, maintain(world), "new disks")
     await world.assign("web", 2, number=2)
-    await run(world, lambda v, o: resources.resource_offline(v, "odd", o))
+    await run(world, lambda v, o: resources.stop_resource(v, "odd", o))
     await world.report_desired_states("web")
-    await run(world, lambda v, o: resources.resource_offline(v, "db", o))
+    await run(world, lambda v, o: resources.stop_resource(v, "db", o))
     await world.report_desired_states("web")
     await run(world, lambda v, o: resources.delete_resource(v, "db", o, drop_dependencies=False))
     assert world.view.intent(world.group_id("web")).resource_maintenance == {}

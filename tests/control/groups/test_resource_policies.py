@@ -11,9 +11,9 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.api.failure_reasons import failure_reasons
 from quorate.control.execution import wait
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.executor import execute, new_change_context
-from quorate.control.execution.steady_start import try_new_checks, wait_until_steady
+from quorate.control.execution.steady_start import wait_for_new_checks, wait_until_steady
 from quorate.control.groups import group as groups
 from quorate.control.groups import resource as resources
 from quorate.control.groups import resource_definition as resource_writing
@@ -63,7 +63,7 @@ async def run_group(world: NodeInMemory) -> None:
     """Assign the group to node 1 if it has no owner, and request it online."""
     if world.group_id("web") not in world.view.assignments:
         await world.assign("web", 1)
-    await run(world, lambda view, change_context: groups.group_online(view, "web", change_context))
+    await run(world, lambda view, change_context: groups.start_group(view, "web", change_context))
 
 
 async def report(world: NodeInMemory, node: int = 1, **statuses: ResourceStatus) -> None:
@@ -140,7 +140,7 @@ async def test_group_that_should_be_online_and_is_not_is_an_error_with_its_cause
     await report(world, app=ResourceStatus(state="failed", detail="it crashed", retry_at_s=30.0), extra=online)
     cause = "resource app: it crashed"
     assert problems_of_groups(world) == [f"error: group web should be online, but has failed on node1: {cause}"]
-    await run(world, lambda view, change_context: resources.resource_offline(view, "app", change_context))
+    await run(world, lambda view, change_context: resources.stop_resource(view, "app", change_context))
     await report(world, app=ResourceStatus(state="offline"), extra=online)
     assert problems_of_groups(world) == ["warning: group web should be online, but these resources are not: app"]
 
@@ -160,9 +160,9 @@ async def test_failing_check_is_a_warning_if_it_is_new_and_an_outage_if_it_is_pr
     await run_group(world)
     check_id = check_id_of(world.view.resources[made.id].record)
     flags = ResourceFlags(check=CheckResult(check_id=check_id, state="failing", problem="HTTP status 404"))
-    started = wait.group_online(world.group_id("web"))
+    started = wait.until_group_online(world.group_id("web"))
     await report(world, app=ResourceStatus(state="online", flags=flags))
-    (warning,) = await try_new_checks(world, made.id, 0.0, until_passed=True)
+    (warning,) = await wait_for_new_checks(world, made.id, 0.0, until_passed=True)
     assert "has never passed: HTTP status 404" in warning.what
     assert problems_of_groups(world) == [f"warning: {warning.what}"]
     assert await wait_until_steady(world, made.id, started, 0.0) == "done"
@@ -225,16 +225,16 @@ async def test_group_stays_online_if_a_resource_that_is_not_critical_fails(world
     await run_group(world)
     await report(world, app=ResourceStatus(state="online"), report=ResourceStatus(state="failed", restarts=1))
     assert show_group(world, "web").state == "online"
-    assert wait.group_online(world.group_id("web"))(world.view) == "pending"
+    assert wait.until_group_online(world.group_id("web"))(world.view) == "pending"
     failed = ResourceStatus(state="failed", detail="no paper", exhausted=True)
     await report(world, app=ResourceStatus(state="online"), report=failed)
-    assert wait.group_online(world.group_id("web"))(world.view) == "done"
+    assert wait.until_group_online(world.group_id("web"))(world.view) == "done"
     assert show_group(world, "web").flags == ("on_probation", "failed_not_critical")
     reported = {problem.code: problem.what for problem in cluster_status(world).problems}
     assert "no paper" in reported["resource_failed_not_critical"]
     assert "group_not_online" not in reported
     assert any("not critical" in line for line in explain_group_view(world, "web").why_not_running)
-    assert wait.resource_online(report_made.id)(world.view) == "failed"
+    assert wait.until_resource_online(report_made.id)(world.view) == "failed"
     await change(world, "report", common={"critical": True})
     assert show_group(world, "web").state == "failed"
 
@@ -300,20 +300,20 @@ async def test_resource_can_be_failed_on_request_only_while_it_is_online(world: 
     assert [problem.code for problem in caught.value.problems] == ["resource_not_online"]
     await report(world, app=ResourceStatus(state="online"))
     done = await fail(world, "app")
-    condition = wait.resource_failed(made.id, done.operation)
+    condition = wait.until_resource_failed(made.id, done.operation)
     assert condition(world.view) == "pending"
     await report(world, app=ResourceStatus(state="failed", fail_request=done.operation))
     assert condition(world.view) == "done"
     await report(world, app=ResourceStatus(state="online"))
     later = await fail(world, "app")
     await world.assign("web", 2, number=2)
-    assert wait.resource_failed(made.id, later.operation)(world.view) == "failed", "the group has changed hands"
+    assert wait.until_resource_failed(made.id, later.operation)(world.view) == "failed", "the group has changed hands"
 
 
 async def fail(world: NodeInMemory, name: str) -> ChangeResult:
     command = new_change_context(world, "ann", "")
     return await execute(
-        world, lambda view, change_context: resources.resource_fail(view, name, change_context), command
+        world, lambda view, change_context: resources.fail_resource(view, name, change_context), command
     )
 
 
@@ -329,12 +329,12 @@ async def test_locked_resource_prevents_move_and_offline_unless_the_lock_is_igno
     assert show_resource(world, "db").flags == {"locked": "a snapshot is made", "on_probation": NEVER_ONLINE}
     assert "locked" in show_group(world, "web").flags
 
-    def commands(*, ignore: bool) -> dict[str, Callable[[ClusterView, ChangeContext], Change[ChangeResult]]]:
+    def commands(*, ignore: bool) -> dict[str, Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]]]:
         return {
-            "disk offline": lambda v, o: resources.resource_offline(v, "disk", o, ignore_locked=ignore),
-            "db online": lambda v, o: resources.resource_online(v, "db", o, ignore_locked=ignore),
+            "disk offline": lambda v, o: resources.stop_resource(v, "disk", o, ignore_locked=ignore),
+            "db online": lambda v, o: resources.start_resource(v, "db", o, ignore_locked=ignore),
             "move": lambda v, o: move_group(v, "web", MoveRequest(to="node2"), o, ignore_locked=ignore),
-            "offline": lambda v, o: groups.group_offline(v, "web", o, ignore_locked=ignore),
+            "offline": lambda v, o: groups.stop_group(v, "web", o, ignore_locked=ignore),
         }
 
     for name, command in commands(ignore=False).items():
@@ -345,7 +345,7 @@ async def test_locked_resource_prevents_move_and_offline_unless_the_lock_is_igno
     for command in commands(ignore=True).values():
         await run(world, command)
     with pytest.raises(Refused):
-        await run(world, lambda v, o: groups.group_online(v, "web", o))
+        await run(world, lambda v, o: groups.start_group(v, "web", o))
     await world.put((keys.member(1), MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")))
     assert "locked" not in show_group(world, "web").flags
     await world.put((keys.member(1), MemberRecord(node=1, state="up", incarnation="1.b")))
@@ -414,7 +414,9 @@ async def test_probation_ends_after_a_start_on_any_node_and_returns_with_a_new_c
     assert "resource_on_probation" in {problem.code for problem in cluster_status(world).problems}
     assert [one.code for one in cluster_status(world).problems if "no such file" in one.what] == ["group_failed"]
     assert any("on probation" in line for line in explain_group_view(world, "web").why_not_running)
-    assert wait.group_online(world.group_id("web"))(world.view) == "failed", "nobody takes it, and it is not tried"
+    assert wait.until_group_online(world.group_id("web"))(world.view) == "failed", (
+        "nobody takes it, and it is not tried"
+    )
     digest = digest_of(world.view.resources[made.id].record)
     await world.assign("web", 2, number=2)
     await report(world, 2, app=ResourceStatus(state="online", proven_digests=(digest,)))
@@ -441,7 +443,7 @@ async def test_resource_on_probation_starts_only_after_the_command_in_its_remedy
     assert "then run: quorate group start web" in step
     await change(world, "app", properties={"command_line": "/bin/sleep 8"})
     assert await owner.decides() == []
-    await run(world, lambda v, o: resources.resource_online(v, "app", o))
+    await run(world, lambda v, o: resources.start_resource(v, "app", o))
     assert await owner.decides() == ["online"]
 
 

@@ -13,7 +13,7 @@ from quorate.control.cluster import alert_receivers as alerts
 from quorate.control.cluster import fence_devices as fencing
 from quorate.control.cluster import networks, quorum
 from quorate.control.cluster import properties as cluster
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.executor import PreviewOnly, execute, new_change_context
 from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets
@@ -162,7 +162,7 @@ async def test_revert_is_refused_if_an_object_that_it_needs_was_deleted(world: N
 
 
 async def test_revert_is_refused_for_fields_that_no_command_can_set(world: NodeInMemory) -> None:
-    def level(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+    def level(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         assert view.cluster is not None
         raised = replace(view.cluster.record, functional_level=3)
         return cluster.write_cluster(view.cluster, raised, change_context, "upgrade-level")

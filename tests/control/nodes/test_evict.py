@@ -12,7 +12,7 @@ from quorate.control.cluster import properties as cluster
 from quorate.control.cluster.replace_keys import replace_keys
 from quorate.control.cluster.stop_and_destroy import destroy_cluster, stop_cluster
 from quorate.control.execution.executor import execute_with_snapshot, new_change_context
-from quorate.control.execution.wait import node_evicted
+from quorate.control.execution.wait import until_node_evicted
 from quorate.control.nodes import evict as evicting
 from quorate.control.nodes import join as enrolment
 from quorate.control.nodes import join_tokens as tokens
@@ -44,7 +44,7 @@ async def test_node_is_shown_as_evicting_and_a_second_request_changes_nothing(wo
     assert show_node(world, "node3").state == "being_evicted"
     assert not (await run(world, evict())).changed
     assert (await run(world, evict(force=True))).changed, "force may be added"
-    assert node_evicted(3)(world.view) == "pending"
+    assert until_node_evicted(3)(world.view) == "pending"
     assert await refused(world, evict("node4")) == {"name_unknown"}
 
 
@@ -77,7 +77,7 @@ async def test_status_reports_a_waiting_eviction_and_resuming_the_node_cancels_i
     for name in ("node1", "node2"):
         await run(world, lambda v, o, name=name: nodes.pause_node(v, name, o))  # type: ignore[misc]
     assert "eviction_waits_for_group" in {problem.code for problem in cluster_status(world).problems}
-    assert node_evicted(3)(world.view) == "failed"
+    assert until_node_evicted(3)(world.view) == "failed"
     await run(world, lambda v, o: nodes.resume_node(v, "node3", ResumeRequest(), o))
     assert world.view.node_intent(3).eviction is None
     assert show_node(world, "node3").state == "up"
@@ -116,7 +116,7 @@ async def test_last_node_of_a_cluster_cannot_be_evicted(tmp_path: Path) -> None:
 # ---------------------------------------------------------------- joining after an eviction
 
 
-async def enrol(world: NodeInMemory, name: str = "node4") -> enrolment.Enrolled:
+async def enrol(world: NodeInMemory, name: str = "node4") -> enrolment.JoinResult:
     fingerprint = world.signer.fingerprint()
     made = await run(
         world,
@@ -137,7 +137,7 @@ async def enrol(world: NodeInMemory, name: str = "node4") -> enrolment.Enrolled:
     return await execute_with_snapshot(
         world,
         (key,),
-        lambda v, snapshot, o: enrolment.enrol(v, request, snapshot.get(key), "hash", o),
+        lambda v, snapshot, o: enrolment.enroll(v, request, snapshot.get(key), "hash", o),
         new_change_context(world, "machine", "join"),
     )
 

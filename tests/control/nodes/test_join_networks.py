@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from in_memory.node_in_memory import NodeInMemory
 
-from quorate.control.nodes.join_networks import network_problems, new_networks, with_found_networks
+from quorate.control.nodes.join_networks import network_problems, new_networks, with_detected_networks
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.enrolment import EnrolmentRequest
@@ -40,7 +40,7 @@ async def test_machine_that_names_no_network_joins_with_its_addresses_in_the_sub
     own = ("172.17.0.1/16", "nonsense", "127.0.1.44/24", "127.0.2.44/24", "127.0.2.45/24")
     named = {"b": "127.0.2.45/24"}
     request = EnrolmentRequest(secret="", name="n4", networks=named, certificate_request="", version="", addresses=own)
-    assert with_found_networks(unfabricated(world), request).networks == {"a": "127.0.1.44/24", **named}
+    assert with_detected_networks(unfabricated(world), request).networks == {"a": "127.0.1.44/24", **named}
 
 
 async def test_join_with_an_invalid_network_name_is_refused(world: NodeInMemory) -> None:

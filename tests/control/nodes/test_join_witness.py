@@ -43,7 +43,7 @@ async def enrol(
     return await execute_with_snapshot(
         world,
         (key,),
-        lambda v, snapshot, o: witnesses.enrol_witness(v, request, snapshot.get(key), key_hash, o),
+        lambda v, snapshot, o: witnesses.enroll_witness(v, request, snapshot.get(key), key_hash, o),
         new_change_context(world, "machine", "join"),
     )
 
@@ -77,7 +77,9 @@ async def keys_for(world: NodeInMemory, key_hash: str) -> str:
     """Return the name of the witness that gets the present keys."""
     reached = KeyStatus(number=1, step="done")
     change_context = new_change_context(world, "a witness", "")
-    return (await execute(world, lambda v, o: witnesses.record_keys(v, key_hash, reached, o), change_context)).name
+    return (
+        await execute(world, lambda v, o: witnesses.record_witness_keys(v, key_hash, reached, o), change_context)
+    ).name
 
 
 async def test_previous_witness_host_gets_no_new_keys(world: NodeInMemory) -> None:
@@ -126,7 +128,7 @@ async def test_witness_cannot_join_with_a_node_token_nor_a_node_with_a_witness_t
         await execute_with_snapshot(
             world,
             (key,),
-            lambda v, snapshot, o: enrolment.enrol(v, request, snapshot.get(key), "hash", o),
+            lambda v, snapshot, o: enrolment.enroll(v, request, snapshot.get(key), "hash", o),
             new_change_context(world, "machine", "join"),
         )
 

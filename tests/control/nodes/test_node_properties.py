@@ -6,7 +6,7 @@ from in_memory.commands_run import problems_of, run
 from in_memory.node_in_memory import NodeInMemory, node_spec
 
 from quorate.control.execution.change import ChangeResult
-from quorate.control.execution.wait import node_vote_removed
+from quorate.control.execution.wait import until_vote_removed
 from quorate.control.nodes.properties import change_node
 from quorate.control.queries.objects import show_node
 from quorate.model import keys
@@ -42,10 +42,10 @@ async def test_node_weight_0_is_pending_until_the_vote_is_removed_and_can_be_res
     done = await weigh(world, "node3", NodeWeight=0)
     assert [problem.code for problem in done.warnings] == ["no_spare_vote"]
     assert world.view.nodes[3].record.weight == 0
-    assert node_vote_removed(3)(world.view) == "pending", "its vote is taken by the coordinator"
+    assert until_vote_removed(3)(world.view) == "pending", "its vote is taken by the coordinator"
     assert not (await weigh(world, "node3", weight=0)).changed
     await world.put((f"{keys.SPEC_NODE}3", replace(node_spec(3), weight=0, votes=0)))
-    assert node_vote_removed(3)(world.view) == "done"
+    assert until_vote_removed(3)(world.view) == "done"
     assert (show_node(world, "node3").voter, show_node(world, "node3").weight) == (False, 0)
     assert (await weigh(world, "node3", weight=None)).changed
     assert world.view.nodes[3].record.weight == 1

@@ -10,7 +10,7 @@ from in_memory.commands_run import make_group, make_resource, refused, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.control.execution.executor import new_change_context
-from quorate.control.groups.group import group_online
+from quorate.control.groups.group import start_group
 from quorate.control.groups.move import move_group
 from quorate.control.nodes.operations import cancel_operation, list_operations
 from quorate.control.nodes.pause_drain_stop import drain_node, pause_node
@@ -26,7 +26,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
             await make_group(made, name)
             await make_resource(made, f"{name}-program", group=name)
             await made.assign(name, 1)
-            await run(made, lambda v, o, name=name: group_online(v, name, o))  # type: ignore[misc]
+            await run(made, lambda v, o, name=name: start_group(v, name, o))  # type: ignore[misc]
         yield made
 
 

@@ -9,7 +9,7 @@ from in_memory.commands_run import run
 from in_memory.node_in_memory import NodeInMemory, faces_world, node_spec
 
 from quorate.control.nodes import pause_drain_stop as nodes
-from quorate.control.nodes.rebuild_member import _problems, node_rebuilt, rebuild_member
+from quorate.control.nodes.rebuild_member import _problems, rebuild_member, until_member_rebuilt
 from quorate.control.queries.status import cluster_status
 from quorate.core.quorum.member_health import port_in_use_message
 from quorate.model import keys
@@ -107,7 +107,7 @@ async def test_failing_member_can_be_rebuilt_if_the_other_members_have_the_data(
     assert await refused(world) == {"member_serves"}
     assert await refused(world, "nobody") == {"name_unknown"}
     await report_member(world, 3, fails=True)
-    done = node_rebuilt(3)
+    done = until_member_rebuilt(3)
     await ask(world)
     await ask(world)
     assert world.view.node_intent(3).rebuild

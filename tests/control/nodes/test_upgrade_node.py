@@ -6,11 +6,11 @@ import pytest
 from in_memory.commands_run import problems_of, run
 from in_memory.node_in_memory import NodeInMemory
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.executor import new_change_context
 from quorate.control.nodes.operations import list_operations
 from quorate.control.nodes.pause_drain_stop import resume_node
-from quorate.control.nodes.upgrade_node import node_upgraded, upgrade_node
+from quorate.control.nodes.upgrade_node import until_node_upgraded, upgrade_node
 from quorate.control.queries.status import cluster_status
 from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.upgrade_order import next_upgrade, open_upgrade
@@ -39,9 +39,9 @@ async def test_nodes_are_upgraded_one_after_the_other_in_the_order_of_the_reques
     ]  # fmt: skip
     for node in (3, 1, 2):
         assert next_upgrade(world.view) == node
-        assert node_upgraded(node)(world.view) == "pending"
+        assert until_node_upgraded(node)(world.view) == "pending"
         await report(world, node)
-        assert node_upgraded(node)(world.view) == "done"
+        assert until_node_upgraded(node)(world.view) == "done"
     assert next_upgrade(world.view) == 0
     assert not list_operations(world).operations
     await ask(world, "node3")
@@ -49,7 +49,7 @@ async def test_nodes_are_upgraded_one_after_the_other_in_the_order_of_the_reques
 
 
 async def test_request_from_a_node_with_a_slow_clock_overtakes_no_running_upgrade(world: NodeInMemory) -> None:
-    def ask_with_old_id(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+    def ask_with_old_id(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         return upgrade_node(view, "node1", replace(change_context, audit_id="0" * len(change_context.audit_id)))
 
     await ask(world, "node2")
@@ -68,7 +68,7 @@ async def test_node_that_starts_anew_has_no_open_upgrade_and_delays_no_other_nod
     await ask(world, "node2")
     await world.put((keys.member(1), MemberRecord(node=1, state="down", incarnation="1.a")))
     assert next_upgrade(world.view) == 2
-    assert node_upgraded(1)(world.view) == "failed"
+    assert until_node_upgraded(1)(world.view) == "failed"
     await world.put((keys.member(1), MemberRecord(node=1, state="up", incarnation="1.b")))
     assert next_upgrade(world.view) == 2
 
@@ -76,7 +76,7 @@ async def test_node_that_starts_anew_has_no_open_upgrade_and_delays_no_other_nod
 async def test_status_says_why_a_node_keeps_its_version_until_the_next_request(world: NodeInMemory) -> None:
     await ask(world, "node2")
     await report(world, 2, "the next release does not start: SyntaxError")
-    assert node_upgraded(2)(world.view) == "failed"
+    assert until_node_upgraded(2)(world.view) == "failed"
     (found,) = (one for one in cluster_status(world).problems if one.code == "node_not_upgraded")
     assert found.what == "node2 keeps its version: the next release does not start: SyntaxError"
     await ask(world, "node2")

@@ -12,7 +12,7 @@ from quorate.control.cluster.quorum import set_quorum
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.executor import execute, new_change_context
 from quorate.control.execution.wait import votes_settled
-from quorate.control.queries.quorum import show_quorum, would_hold
+from quorate.control.queries.quorum import check_voter_loss, show_quorum
 from quorate.control.queries.status import cluster_status
 from quorate.core.quorum.light_witness_view import all_stopped_using_witness, wanted_holder
 from quorate.model import keys
@@ -72,8 +72,8 @@ async def test_either_of_two_nodes_may_fail_while_the_light_witness_permits_both
     shown = show_quorum(two)
     assert (shown.further_losses, shown.type, shown.settled) == (1, 2, True)
     assert {voter.name: voter.quorum_if_lost for voter in shown.voters} == {"node1": "kept", "node2": "kept"}
-    assert would_hold(two, ("node1",)).answer == 0
-    assert would_hold(two, ("node1", "node2")).answer == 1
+    assert check_voter_loss(two, ("node1",)).answer == 0
+    assert check_voter_loss(two, ("node1", "node2")).answer == 1
     assert not {p.code for p in cluster_status(two).problems} & {"light_witness_trouble", "store_no_further_loss"}
 
 
@@ -96,7 +96,7 @@ async def test_status_explains_why_the_light_witness_cannot_help(
     problems = {p.code: p.what for p in cluster_status(two).problems}
     assert says in problems["light_witness_trouble"]
     assert says in " ".join(show_quorum(two).sentences)
-    assert would_hold(two, ("node1",)).answer == 1
+    assert check_voter_loss(two, ("node1",)).answer == 1
     assert not votes_settled(two.view)
 
 

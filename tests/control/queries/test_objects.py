@@ -10,7 +10,7 @@ import pytest
 from in_memory.commands_run import run
 from in_memory.node_in_memory import faces_world
 
-from quorate.control.execution.read_context import ReadContext, copy_context, run_in_thread, utc_text
+from quorate.control.execution.read_context import ReadContext, copy_context, format_rfc3339, run_in_thread
 from quorate.control.nodes.pause_drain_stop import pause_node, resume_node
 from quorate.control.nodes.quarantine import clear_quarantine
 from quorate.control.queries.explain import explain_node_view
@@ -116,16 +116,16 @@ async def test_node_shows_since_when_it_is_in_its_state(tmp_path: Path) -> None:
         assert shown("node2") == ("up", ""), "an older release wrote the record, without a time"
         up = MemberRecord(node=2, state="up", incarnation="2.a", at_s=began_s)
         await world.put((keys.member(2), up))
-        assert shown("node2") == ("up", utc_text(began_s))
+        assert shown("node2") == ("up", format_rfc3339(began_s))
         world.now_s += 60
         await run(world, lambda view, context: pause_node(view, "node2", context))
-        assert shown("node2") == ("paused", utc_text(began_s + 60))
+        assert shown("node2") == ("paused", format_rfc3339(began_s + 60))
         world.now_s += 60
         await run(world, lambda view, context: resume_node(view, "node2", ResumeRequest(), context))
-        assert shown("node2") == ("up", utc_text(began_s)), "since its admission, because it ran all the time"
+        assert shown("node2") == ("up", format_rfc3339(began_s)), "since its admission, because it ran all the time"
         again = await run(world, lambda view, context: resume_node(view, "node2", ResumeRequest(), context))
         assert not again.changed
         await world.put((keys.member(2), replace(up, state="down", proof="lease_over", at_s=began_s + 90)))
-        assert shown("node2") == ("down", utc_text(began_s + 90))
+        assert shown("node2") == ("down", format_rfc3339(began_s + 90))
         await world.put((keys.join(2), JoinRequest(node=2, incarnation="2.b", at_s=began_s + 100)))
-        assert shown("node2") == ("joining", utc_text(began_s + 100))
+        assert shown("node2") == ("joining", format_rfc3339(began_s + 100))

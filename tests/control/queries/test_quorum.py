@@ -12,10 +12,10 @@ from in_memory.node_in_memory import NodeInMemory, faces_world, node_spec
 from quorate.control.cluster.quorum import set_quorum
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.executor import execute, new_change_context
-from quorate.control.groups.group import group_online
+from quorate.control.groups.group import start_group
 from quorate.control.nodes.pause_drain_stop import stop_node
-from quorate.control.queries.quorum import show_quorum, would_hold
-from quorate.control.queries.stale_data import remedy_for_silence, silence_problem
+from quorate.control.queries.quorum import check_voter_loss, show_quorum
+from quorate.control.queries.stale_data import store_outage_problem, store_outage_remedy
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.messages import Heard, Peer, Report
 from quorate.core.quorum.outlook import still_lost
@@ -130,31 +130,31 @@ async def test_witness_host_has_its_own_name_among_the_voters(two: NodeInMemory)
         )
     )
     assert losses(show_quorum(two)).keys() == {"node1", "node2", "witness host"}
-    assert would_hold(two, ("node2", "witness host")).quorum == "lost"
+    assert check_voter_loss(two, ("node2", "witness host")).quorum == "lost"
 
 
 @pytest.mark.conformance("QU-15")
 async def test_would_hold_reports_if_the_quorum_survives_a_loss_and_changes_nothing(two: NodeInMemory) -> None:
     await with_disk(two)
     revision = two.view.position.revision
-    assert would_hold(two, ("node2",)).answer == 0
-    assert would_hold(two, ("node1",)).answer == 0  # node2 takes over the storage
-    assert would_hold(two, ("quorum",)).answer == 0
-    assert would_hold(two, ("node1", "quorum")).answer == 1
+    assert check_voter_loss(two, ("node2",)).answer == 0
+    assert check_voter_loss(two, ("node1",)).answer == 0  # node2 takes over the storage
+    assert check_voter_loss(two, ("quorum",)).answer == 0
+    assert check_voter_loss(two, ("node1", "quorum")).answer == 1
     assert two.view.position.revision == revision
 
 
 async def test_quorum_is_lost_with_the_only_node_that_reaches_the_quorum_storage(two: NodeInMemory) -> None:
     await with_disk(two)
     await two.put((keys.status(2, "quorum"), QuorumStatus(incarnation="2.a", reached=False)))
-    assert would_hold(two, ("node1",)).answer == 1
-    assert would_hold(two, ("node2",)).answer == 0
+    assert check_voter_loss(two, ("node1",)).answer == 1
+    assert check_voter_loss(two, ("node2",)).answer == 0
 
 
 @pytest.mark.conformance("QU-16")
 async def test_would_hold_refuses_names_that_do_not_exist(two: NodeInMemory) -> None:
     with pytest.raises(Refused) as reported:
-        would_hold(two, ("web", "quorum", ""))
+        check_voter_loss(two, ("web", "quorum", ""))
     codes = {problem.code for problem in reported.value.problems}
     assert codes == {"name_unknown", "no_quorum_resource", "node_name_empty"}
 
@@ -162,7 +162,7 @@ async def test_would_hold_refuses_names_that_do_not_exist(two: NodeInMemory) -> 
 async def test_would_hold_describes_only_the_first_of_very_many_unknown_names(two: NodeInMemory) -> None:
     """To describe all of them would keep the service busy for seconds."""
     with pytest.raises(Refused) as reported:
-        would_hold(two, tuple(f"web{number}" for number in range(8_000)))
+        check_voter_loss(two, tuple(f"web{number}" for number in range(8_000)))
     assert [problem.code for problem in reported.value.problems] == ["name_unknown"] * 10 + ["more_problems"]
 
 
@@ -172,7 +172,7 @@ async def test_new_quorum_model_is_recorded_at_once_and_waits_for_its_storage(
 ) -> None:
     await make_group(two)
     await two.assign("web", 1)
-    await run(two, lambda v, o: group_online(v, "web", o))
+    await run(two, lambda v, o: start_group(v, "web", o))
     await two.report_desired_states("web")
     before = group_records(two)
     done = await change(two, QuorumRequest(model="node_and_disk_majority", directory=PATH + "/"))
@@ -234,8 +234,8 @@ async def test_node_with_lower_quorum_priority_can_be_set_and_cleared(two: NodeI
 
 
 def test_node_without_database_reports_for_how_long_and_if_its_groups_were_stopped() -> None:
-    assert silence_problem(1.0, lease_over=True) is None
-    runs, ended = silence_problem(39.0, lease_over=False), silence_problem(39.0, lease_over=True)
+    assert store_outage_problem(1.0, lease_over=True) is None
+    runs, ended = store_outage_problem(39.0, lease_over=False), store_outage_problem(39.0, lease_over=True)
     assert runs is not None
     assert ended is not None
     assert "39 s" in runs.what
@@ -254,26 +254,26 @@ def test_node_without_database_names_the_voters_that_it_does_not_hear() -> None:
         return Report(1, 9.0, "1.a", 9.0, "", 0, acting=False, heard=peers)
 
     def remedy(*heard: int) -> str:
-        return remedy_for_silence(report(*heard), nodes, nodes[0])
+        return store_outage_remedy(report(*heard), nodes, nodes[0])
 
     assert remedy() == "no heartbeats arrive from n2, n3. Start them, or repair the network to them"
     assert remedy(2).startswith("open TCP ports 7402 and 7403 between the nodes: heartbeats arrive from a majority")
-    stopped = remedy_for_silence(report(2, idle=2), nodes, nodes[0])
+    stopped = store_outage_remedy(report(2, idle=2), nodes, nodes[0])
     assert stopped == (
         "this node waits for n3, because the etcd member of n2 does not run, or has no majority. "
         "Start it, or repair the network to it"
     )
-    assert "the etcd member of n1 does not run" in remedy_for_silence(report(2), nodes, nodes[0], runs=False)
-    assert "open TCP" in remedy_for_silence(report(2, 3), nodes, nodes[0], runs=False)
-    unreachable = remedy_for_silence(None, nodes, nodes[0], lost=("10.0.0.1",))
+    assert "the etcd member of n1 does not run" in store_outage_remedy(report(2), nodes, nodes[0], runs=False)
+    assert "open TCP" in store_outage_remedy(report(2, 3), nodes, nodes[0], runs=False)
+    unreachable = store_outage_remedy(None, nodes, nodes[0], lost=("10.0.0.1",))
     assert unreachable.startswith("the other nodes know this machine by 10.0.0.1, but no active interface has")
-    alone = remedy_for_silence(report(), nodes[:1], nodes[0])
+    alone = store_outage_remedy(report(), nodes[:1], nodes[0])
     assert "etcd.log" in alone, "no firewall keeps a node from its own database"
 
 
 def test_node_that_has_never_reached_the_database_reports_this_from_its_start() -> None:
-    runs = silence_problem(1.0, lease_over=False, has_responded=False)
-    alone = silence_problem(1.0, lease_over=True, has_responded=False)
+    runs = store_outage_problem(1.0, lease_over=False, has_responded=False)
+    alone = store_outage_problem(1.0, lease_over=True, has_responded=False)
     assert runs is not None
     assert alone is not None
     assert (runs.code, alone.code) == ("database_unread", "database_unread_and_no_lease")

@@ -13,7 +13,7 @@ from quorate.control.execution.executor import PreviewOnly, execute, new_change_
 from quorate.control.groups import group as groups
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.queries.explain import explain_group_view
-from quorate.control.queries.forecast import forecast, node_loss, preview_of
+from quorate.control.queries.forecast import forecast, preview_node_loss, preview_of
 from quorate.control.queries.objects import show_group
 from quorate.model.resources.workload import Reason
 from quorate.schema.nodes import DrainRequest
@@ -27,7 +27,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
     async with faces_world(tmp_path) as made:
         await make_group(made)
         await make_resource(made, "site")
-        await run(made, lambda v, o: groups.group_online(v, "web", o))
+        await run(made, lambda v, o: groups.start_group(v, "web", o))
         failed = Reason(code="resource_failed_for_good", subject="site", detail="no disk")
         chosen = Reason(code="preferred_owner", node=1, detail="1")
         await made.assign("web", 1, cause="resource_failed", reasons=(failed, chosen))
@@ -61,7 +61,7 @@ async def test_preview_has_the_reasons_as_data_for_moves_and_for_groups_that_wai
     assert [(one.code, one.node) for one in move.reason_data] == [("node_draining", "node1"), ("only_one", "node2")]
     assert tuple(one.text for one in move.reason_data) == move.why[1:], "the first sentence is the cause"
     await run(world, lambda v, o: nodes.pause_node(v, "node2", o))
-    assert PAUSED in node_loss(world, "node1").unserved[0].reason_data
+    assert PAUSED in preview_node_loss(world, "node1").unserved[0].reason_data
 
 
 async def test_forecast_has_its_many_reasons_only_as_sentences(world: NodeInMemory) -> None:

@@ -6,8 +6,8 @@ from in_memory.database_group import DatabaseGroup
 from in_memory.node_in_memory import NodeInMemory
 
 from quorate.control.queries.cluster_metrics import cluster_metrics
-from quorate.control.queries.explain import now
-from quorate.control.queries.forecast import forecast, node_loss
+from quorate.control.queries.explain import decision_time_now
+from quorate.control.queries.forecast import forecast, preview_node_loss
 from quorate.control.queries.status import cluster_status
 from quorate.core.drills import drill_violations
 from quorate.core.explain.replicas import copying_nodes, describe_replicas
@@ -89,7 +89,7 @@ async def test_what_if_says_for_which_replica_a_failover_would_wait(world: NodeI
         await database.reports(node, position=(1, 9), highest=(1, 9))
     await database.details(1, lags={"node2": FAR})
     delay = "but the failover waits until node2 has replayed its WAL (it is 200 MiB, 7 s behind)"
-    text = "\n".join(plain_lines(page_of(node_loss(world, "node1"))))
+    text = "\n".join(plain_lines(page_of(preview_node_loss(world, "node1"))))
     assert "group db moves from node1 to node3" in text
     assert delay in text
     assert f"without node1: group db moves, {delay}" in "\n".join(plain_lines(page_of(forecast(world))))
@@ -97,10 +97,10 @@ async def test_what_if_says_for_which_replica_a_failover_would_wait(world: NodeI
 
 async def test_what_if_says_that_commits_would_wait_without_the_last_required_replica(world: NodeInMemory) -> None:
     database = await DatabaseGroup(world).start(required_standbys=1)
-    assert not node_loss(world, "node2").commits_wait
+    assert not preview_node_loss(world, "node2").commits_wait
     await database.relies_on(1, 2)
     words = "commits in group db wait, because too few replicas are left"
-    assert words in "\n".join(plain_lines(page_of(node_loss(world, "node2"))))
+    assert words in "\n".join(plain_lines(page_of(preview_node_loss(world, "node2"))))
     found = forecast(world)
     assert [loss.lost for loss in found.losses if loss.commits_wait] == ["node2"]
     assert f"without node2: {words}" in "\n".join(plain_lines(page_of(found)))
@@ -113,7 +113,7 @@ async def test_drill_may_not_kill_a_node_without_which_commits_would_wait(world:
         await database.reports(node, position=(1, 9), highest=(1, 9))
     for node in (1, 2, 3):
         drill = Drill(id="01A", kind="kill", node=node, author="ann", requested_s=0, state="running")
-        codes = [problem.code for problem in drill_violations(world.view, drill, now(world))]
+        codes = [problem.code for problem in drill_violations(world.view, drill, decision_time_now(world))]
         assert ("drill_stops_commits" in codes) == (node != 3), (node, codes)
 
 
@@ -128,10 +128,10 @@ async def test_what_if_counts_no_stalled_replica_after_the_loss_of_the_primary(w
     database = await DatabaseGroup(world).start(required_standbys=1)
     for node in (1, 2, 3):
         await database.reports(node, position=(1, 9), highest=(1, 9))
-    assert "commits" not in "\n".join(plain_lines(page_of(node_loss(world, "node1"))))
+    assert "commits" not in "\n".join(plain_lines(page_of(preview_node_loss(world, "node1"))))
     await database.relies_on(1, 2)
     await database.details(3, stall="it is paused")
-    text = "\n".join(plain_lines(page_of(node_loss(world, "node1"))))
+    text = "\n".join(plain_lines(page_of(preview_node_loss(world, "node1"))))
     assert "but commits then wait" in text
     assert "only node2 has a replica of resource server that is not stalled" in text
 

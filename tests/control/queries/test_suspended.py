@@ -9,7 +9,7 @@ from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory
 from in_memory.task_context import REPORT
 
-from quorate.control.groups.group import group_online
+from quorate.control.groups.group import start_group
 from quorate.control.queries.cluster_metrics import cluster_metrics
 from quorate.control.queries.explain import explain_group_view, explain_node_view
 from quorate.control.queries.objects import list_resources
@@ -28,7 +28,7 @@ async def suspended(world: NodeInMemory) -> NodeInMemory:
         spec = replace(world.view.resources[made.id].record, can_be_suspended=name != "strict")
         await world.put((keys.SPEC_RESOURCE + made.id, spec))
         await world.assign(name, owner)
-        await run(world, lambda view, context, name=name: group_online(view, name, context))  # type: ignore[misc]
+        await run(world, lambda view, context, name=name: start_group(view, name, context))  # type: ignore[misc]
         await world.report_desired_states(name)
     world.view.suspended_nodes, world.view.suspended_groups = frozenset({2}), frozenset({world.group_id("calm")})
     world.view.lapsed_nodes = world.view.suspended_nodes

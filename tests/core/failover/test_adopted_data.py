@@ -6,7 +6,7 @@ import pytest
 
 from core.failover.test_replicated_groups import ReplicatedCluster, any_one_of
 from quorate.control.execution.change import ChangeResult
-from quorate.control.groups.adoption import adopt_data, data_adopted
+from quorate.control.groups.adoption import adopt_data, until_data_adopted
 from quorate.core.replication.adoption import Adopt
 from quorate.core.replication.replica import Follow, Rebuild
 from quorate.model import keys
@@ -87,7 +87,7 @@ def test_adopted_data_stay_although_a_lost_node_returns_with_newer_ones(node: in
     cluster.down(3)
     cluster.set_online(False)
     cluster.adopt(f"n{node}")
-    is_done = data_adopted(cluster.view, DONE)
+    is_done = until_data_adopted(cluster.view, DONE)
     assert is_done(cluster.view) == "pending"
     cluster.run()
     assert is_done(cluster.view) == "done"
@@ -117,7 +117,7 @@ def test_failed_adoption_costs_no_replica_its_data_and_another_one_replaces_it()
     cluster.set_online(False)
     cluster.problem = "it has no database"
     cluster.adopt("n2")
-    is_done = data_adopted(cluster.view, DONE)
+    is_done = until_data_adopted(cluster.view, DONE)
     cluster.set_online(True)
     assert is_done(cluster.view) == "failed"
     assert "n2 has not adopted the new data" in cluster.explanation()

@@ -11,7 +11,7 @@ from decisions.group_stage import Undemanding
 from decisions.small_cluster import SmallCluster
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeContext
-from quorate.control.groups.group import group_online
+from quorate.control.groups.group import start_group
 from quorate.control.local_time import decision_time_at
 from quorate.control.nodes.confirm_off import confirm_off
 from quorate.core.authority import purposes
@@ -180,7 +180,7 @@ class ReplicatedCluster(SmallCluster):
 
     def accept_loss(self) -> None:
         """Let a person run `quorate group start g --accept-loss`."""
-        change = group_online(self.view, "g", self._change_context("burnt down"), accept_loss=True)
+        change = start_group(self.view, "g", self._change_context("burnt down"), accept_loss=True)
         self.commit(change.guards, change.writes)
 
     def confirm_off(self, node: str) -> None:
@@ -886,9 +886,9 @@ def test_person_chooses_the_first_data_if_several_nodes_have_data() -> None:
     cluster.run()
     assert "r" not in cluster.view.replication
     assert "quorate resource set 'g/r' --possible-owner NODE" in cluster.explanation()
-    assert wait.group_online("g")(cluster.view) == "failed"  # a command that waits must say that at once
+    assert wait.until_group_online("g")(cluster.view) == "failed"  # a command that waits must say that at once
     cluster.change(possible_owners=(2,))
-    assert wait.group_online("g")(cluster.view) == "pending"
+    assert wait.until_group_online("g")(cluster.view) == "pending"
     cluster.run()
     cluster.change(possible_owners=())
     cluster.run()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.control.execution.group_state import state_of
+from quorate.control.execution.group_state import state_of_group
 from quorate.core.group_run import BringOnline, Command, ForceOffline, GroupRun, Respecify, TakeOffline
 from quorate.core.incidents.interruptions import is_out_of_service
 from quorate.model import keys
@@ -398,6 +398,6 @@ def test_group_counts_as_online_without_an_alternative_that_never_ran_on_its_nod
     host.step()
     assert host.status is not None
     cluster.put(keys.status_group(1, "g"), host.status)
-    assert state_of(cluster.view, "g") == ("partly_online" if has_worked_here else "online")
+    assert state_of_group(cluster.view, "g") == ("partly_online" if has_worked_here else "online")
     assert is_as_desired(members, ONLINE, host.status) != has_worked_here
     assert has_worked_here or not is_out_of_service(cluster.view, "g")

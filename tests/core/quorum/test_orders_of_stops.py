@@ -14,7 +14,7 @@ from in_memory.small_views import Cluster
 from in_memory.task_context import GivenContext
 
 from quorate.adapters.etcd.data_file import data_file
-from quorate.control.queries.stale_data import remedy_by_force, remedy_for_silence
+from quorate.control.queries.stale_data import force_quorum_remedy, store_outage_remedy
 from quorate.core.authority.messages import Heard, Peer, Report
 from quorate.core.quorum import votes
 from quorate.core.quorum.light_witness import ReplaceRecord, WaitingTimes, WitnessInputs, light_witness_step
@@ -200,13 +200,13 @@ def test_each_order_of_stops_and_starts_has_a_way_to_a_working_database(cluster:
         for node in state.current:
             known, heard = state.known[node - 1], state.heard_by(node)
             specs, report = state.specs(known), Report(1, 0.0, "", 0.0, "", 0, acting=False, heard=heard)
-            waits = remedy_for_silence(report, specs, specs[node - 1], known)
+            waits = store_outage_remedy(report, specs, specs[node - 1], known)
             assert set(re.findall(r"(?:waits for|arrive from) (?:the )?(?:quorum resource, )?(n\d)", waits)) & absent, (
                 waits
             )
             forcing = way_to_force(node, state.log(node), heard, nodes=state.nodes, voters=known)
             assert forcing is not None, state
-            text = remedy_by_force(forcing, specs)
+            text = force_quorum_remedy(forcing, specs)
             assert f"make sure that {', '.join(sorted(absent))} " in text
             check_is_accepted(tmp_path, state, forcing.node, tuple(re.findall(r"--without (\w+)", text)))
             chosen.add(forcing.node)

@@ -8,11 +8,11 @@ from typing import TypeVar
 import pytest
 from in_memory.node_in_memory import NodeInMemory
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.executor import execute, new_change_context
 from quorate.control.groups.group import create_group
 from quorate.control.groups.resource_definition import create_resource
-from quorate.control.queries.properties import list_properties, numerous_properties
+from quorate.control.queries.properties import bulk_properties, list_properties
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import Value
 from quorate.model.problems import Problem, Refused
@@ -21,12 +21,12 @@ from quorate.schema.properties import PropertyList
 from quorate.schema.resources import NewResource
 
 A = TypeVar("A", bound=Value)
-Command = Callable[[ClusterView, ChangeContext], Change[ChangeResult]]
+Command = Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]]
 
 
 async def run(
     world: NodeInMemory,
-    command: Callable[[ClusterView, ChangeContext], Change[A]],
+    command: Callable[[ClusterView, ChangeContext], Transaction[A]],
     reason: str = "",
     author: str = "ann",
 ) -> A:
@@ -62,4 +62,4 @@ async def make_resource(world: NodeInMemory, name: str, group: str = "web", **fi
 
 def properties_of(world: NodeInMemory, kind: str, name: str) -> PropertyList:
     """Return the properties of objects, in the two steps of the API."""
-    return list_properties(world, kind, name, numerous_properties(world, kind, name))
+    return list_properties(world, kind, name, bulk_properties(world, kind, name))

@@ -22,7 +22,7 @@ from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.control.cluster.alert_receivers import create_receiver
 from quorate.control.cluster.sessions import set_password
-from quorate.control.groups.group import group_online
+from quorate.control.groups.group import start_group
 from quorate.control.local_time import month_at
 from quorate.model import keys
 from quorate.model.alerts import Alert, Delivery
@@ -121,7 +121,7 @@ async def browser(tmp_path: Path) -> AsyncIterator[Browser]:
         await make_group(world)
         await make_resource(world, "site")
         await world.assign("web", 1)
-        await run(world, lambda view, context: group_online(view, "web", context))
+        await run(world, lambda view, context: start_group(view, "web", context))
         await world.report_desired_states("web")
         server, tls = ApiServer(), TlsPaths.in_directory(FilePaths(tmp_path).pki)
         assert not await server.start(world, None, (), tls, ConsoleSocket(tmp_path / "console.sock", os.geteuid()))

@@ -7,7 +7,7 @@ from typing import Any
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory
 
-from quorate.control.groups.group import group_online
+from quorate.control.groups.group import start_group
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.replication import (
@@ -31,7 +31,7 @@ class DatabaseGroup:
         await make_group(self.world, "db")
         await make_resource(self.world, "server", "db", type="postgresql", common=common)
         await self.world.assign("db", 1)
-        await run(self.world, lambda view, context: group_online(view, "db", context))
+        await run(self.world, lambda view, context: start_group(view, "db", context))
         await self.world.report_desired_states("db")
         await self.relies_on(1, 2, 3)
         return self

@@ -25,7 +25,7 @@ from quorate.adapters import pki, sealing
 from quorate.certificates import read_certificate
 from quorate.control.events.stream import EventBus
 from quorate.control.execution.access import Caller, caller_with_key
-from quorate.control.execution.read_context import utc_text
+from quorate.control.execution.read_context import format_rfc3339
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.core.authority.messages import Report
 from quorate.core.authority.timings import FAST, Timings
@@ -163,11 +163,11 @@ class NodeInMemory:
     def console_port(self) -> int:
         return 7404
 
-    def votes_waiting(self) -> str:
+    def vote_change_blocker(self) -> str:
         return self.delayed_votes
 
     def wall_time(self) -> str:
-        return utc_text(self.now_s, "milliseconds")
+        return format_rfc3339(self.now_s, "milliseconds")
 
     def wall_time_s(self) -> float:
         return self.now_s

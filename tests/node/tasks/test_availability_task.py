@@ -12,7 +12,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_memory.task_context import GivenContext
 
 from quorate.control.cluster.properties import change_cluster
-from quorate.control.groups.group import group_offline, group_online
+from quorate.control.groups.group import start_group, stop_group
 from quorate.control.queries.availability import list_availability
 from quorate.model import keys
 from quorate.model.base import replace
@@ -50,7 +50,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
         await run(made, lambda v, c: change_cluster(v, PropertyChange(properties={"time_zone": "UTC"}), c))
         await make_group(made)
         await make_resource(made, "site")
-        await run(made, lambda v, c: group_online(v, "web", c))
+        await run(made, lambda v, c: start_group(v, "web", c))
         await made.assign("web", 1, cause="created")
         await made.report_desired_states("web")
         yield made
@@ -97,10 +97,10 @@ async def test_time_in_which_people_keep_a_group_offline_does_not_lower_its_avai
     follower = Follower(world)
     await follower.write()
     world.now_s += 1000
-    await run(world, lambda v, c: group_offline(v, "web", c))
+    await run(world, lambda v, c: stop_group(v, "web", c))
     follower.see()
     world.now_s += 2000
-    await run(world, lambda v, c: group_online(v, "web", c))
+    await run(world, lambda v, c: start_group(v, "web", c))
     await world.report_states("web", {"site": "starting"})
     follower.see()
     world.now_s += 10
@@ -125,11 +125,11 @@ async def test_group_that_does_not_start_on_request_has_an_outage_from_the_reque
 ) -> None:
     follower = Follower(world)
     await follower.write()
-    await run(world, lambda v, c: group_offline(v, "web", c))
+    await run(world, lambda v, c: stop_group(v, "web", c))
     await world.report_desired_states("web")
     follower.see()
     world.now_s += 1000
-    await run(world, lambda v, c: group_online(v, "web", c))
+    await run(world, lambda v, c: start_group(v, "web", c))
     follower.see()
     world.now_s += 5
     await world.report_states("web", {"site": state})
@@ -184,7 +184,7 @@ async def test_time_without_a_majority_counts_for_groups_that_stopped(world: Nod
     follower = Follower(world)
     await make_group(world, "other")
     await make_resource(world, "program", "other")
-    await run(world, lambda v, c: group_online(v, "other", c))
+    await run(world, lambda v, c: start_group(v, "other", c))
     await world.assign("other", 2, cause="created")
     await world.report_desired_states("other")
     follower.see()

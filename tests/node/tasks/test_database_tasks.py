@@ -18,7 +18,7 @@ from in_memory.node_in_memory import NodeInMemory, cluster_spec, faces_world
 from in_memory.task_context import GivenContext
 
 from quorate.adapters.backup_files import STALE_S, remove_old_backups
-from quorate.control.backup.backup import pack, take_backup
+from quorate.control.backup.backup import build_archive, take_backup
 from quorate.control.cluster.properties import change_cluster
 from quorate.control.execution.list_part import WHOLE_LIST
 from quorate.control.history.past_changes import list_history, show_difference
@@ -229,7 +229,7 @@ def test_old_backups_are_removed_only_if_the_schedule_of_this_cluster_made_them(
 
 def copies(world: NodeInMemory, tmp_path: Path) -> StoreSnapshotTask:
     async def packed(snapshot: Snapshot) -> BackupArchive:
-        return pack(snapshot, cluster_spec(), "node1", world.wall_time(), "", "copy")
+        return build_archive(snapshot, cluster_spec(), "node1", world.wall_time(), "", "copy")
 
     context = GivenContext(world.view, world.store, root=tmp_path / "node1", cluster_id=cluster_spec().id)
     context.file_paths.state.mkdir(parents=True, exist_ok=True)

@@ -11,8 +11,8 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_memory.task_context import GivenContext
 
 from quorate.control.cluster.properties import change_cluster
-from quorate.control.execution.list_part import ListPart
-from quorate.control.groups.group import group_online
+from quorate.control.execution.list_part import PageRequest
+from quorate.control.groups.group import start_group
 from quorate.control.history.past_changes import list_history
 from quorate.control.nodes.drills import list_drills, start_drill, stop_drill
 from quorate.core.incidents.interruptions import InterruptionRecorder
@@ -28,7 +28,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
     async with faces_world(tmp_path) as made:
         await make_group(made)
         await make_resource(made, "site")
-        await run(made, lambda v, o: group_online(v, "web", o))
+        await run(made, lambda v, o: start_group(v, "web", o))
         await made.assign("web", 1, cause="created")
         await made.report_desired_states("web")
         yield made
@@ -63,7 +63,7 @@ async def test_scheduled_drill_drains_a_node_and_lets_it_take_groups_again(world
     await world.report_desired_states("web")
     assert await step(world, task) == "succeeded"
     assert not world.view.node_intent(1).paused
-    newest = (await list_history(world, ListPart(limit=1), "")).changes[0]
+    newest = (await list_history(world, PageRequest(limit=1), "")).changes[0]
     assert (newest.record.author, newest.record.verb, newest.result) == (
         "schedule",
         "drill-drain",

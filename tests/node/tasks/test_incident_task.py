@@ -11,8 +11,8 @@ from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_memory.task_context import GivenContext
 
-from quorate.control.execution.list_part import ListPart
-from quorate.control.groups.group import group_online
+from quorate.control.execution.list_part import PageRequest
+from quorate.control.groups.group import start_group
 from quorate.control.groups.move import move_group
 from quorate.control.history.past_changes import list_history, show_change
 from quorate.core.incidents.planned_moves import QUIET_S
@@ -51,7 +51,7 @@ async def world(tmp_path: Path) -> AsyncIterator[NodeInMemory]:
     async with faces_world(tmp_path) as made:
         await make_group(made)
         await make_resource(made, "site")
-        await run(made, lambda v, o: group_online(v, "web", o))
+        await run(made, lambda v, o: start_group(v, "web", o))
         await made.assign("web", 1, cause="created")
         await made.report_desired_states("web")
         yield made
@@ -91,7 +91,7 @@ async def test_history_and_events_tell_how_a_requested_move_went(world: NodeInMe
     assert world.engine.engine.revision == before + 1, "one small record for each request"
     assert (coordinator.measurements.moves, other.measurements.moves) == (1, 0), "metrics count each move once"
     sentence = "group web moved from node1 to node2 in 1.5 s"
-    newest = (await list_history(world, ListPart(limit=1), "")).changes[0]
+    newest = (await list_history(world, PageRequest(limit=1), "")).changes[0]
     assert (newest.revision, newest.result) == (asked, sentence)
     shown = (await show_change(world, str(asked))).moved_groups
     assert [(one.group, one.former, one.owner, one.duration_ms) for one in shown] == [("web", "node1", "node2", 1500)]

@@ -15,7 +15,7 @@ from in_memory.node_in_memory import NodeInMemory, cluster_spec, faces_world, no
 from in_memory.task_context import REPORT, GivenContext
 from loop_clock import pass_time
 
-from quorate.control.backup.backup import pack
+from quorate.control.backup.backup import build_archive
 from quorate.control.cluster.alert_receivers import change_receiver, create_receiver
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.messages import Heard, Peer
@@ -166,7 +166,7 @@ async def test_failed_message_is_repeated_only_while_it_is_true(node: Node) -> N
 async def test_node_that_boots_alone_uses_its_local_copy_after_two_minutes(node: Node) -> None:
     ops = node.world.view.alert_receivers["ops"].record
     await node.world.put((keys.SPEC_ALERT + "a", replace(ops, name="a")))  # its secret was sealed for another receiver
-    copy = pack(
+    copy = build_archive(
         await node.world.store.read(prefixes=keys.CACHED), cluster_spec(), "node3", node.world.wall_time(), "", ""
     )
     node.context.file_paths.store_snapshot.write_bytes(copy.archive)

@@ -10,7 +10,7 @@ from quorate.api.call import Call
 from quorate.control.execution.executor import TemporarilyRefused
 from quorate.control.groups.replicated_disks import disks_by_device
 from quorate.control.groups.second_copy import RunningOn
-from quorate.control.groups.tried_values import tried_values, value_problems
+from quorate.control.groups.tried_values import preflight_problems, preflight_values
 from quorate.control.queries import can_run as checks
 from quorate.core.placement.replicas import possible_nodes
 from quorate.core.reasons import node_name
@@ -43,7 +43,7 @@ async def can_run(call: Call[CanRunRequest]) -> CanRunResponse:
     context, request = call.context, call.body
     await in_thread(context.types.why_unusable, request.type)  # reloads the type
     preflight, nodes = checks.build_preflight(context, request)
-    return checks.show_checks(context, request, preflight, await _query_nodes(call, preflight, nodes))
+    return checks.show_preflight(context, request, preflight, await _query_nodes(call, preflight, nodes))
 
 
 async def check_properties(
@@ -51,13 +51,13 @@ async def check_properties(
 ) -> list[Problem]:
     """Validate a new or changed resource's properties on all possible owners, if its type supports that."""
     view, manifest = call.context.view, await in_thread(call.context.types.find, type_name)
-    if manifest is None or not manifest.tries_values or (values := tried_values(manifest, given, current)) is None:
+    if manifest is None or not manifest.tries_values or (values := preflight_values(manifest, given, current)) is None:
         return []
     preflight = PreflightRequest(type=manifest.name, properties=values, is_patient=True)
     owners = possible_nodes(view, current) if current is not None else sorted(view.nodes)
     nodes = [view.nodes[node].record for node in owners if node in view.authority.up()]
     responses = dict.fromkeys(owners) | await _query_nodes(call, preflight, nodes)
-    return value_problems(view, manifest, responses, is_new=current is None)
+    return preflight_problems(view, manifest, responses, is_new=current is None)
 
 
 async def check_disks(call: Call[Any], new: CanRunRequest) -> list[Problem]:
@@ -70,7 +70,7 @@ async def check_disks(call: Call[Any], new: CanRunRequest) -> list[Problem]:
     except Refused:  # the change itself reports the invalid request
         return []
     responses = await _query_nodes(call, replace(preflight, is_patient=True), nodes)
-    failed = [one for one in checks.show_checks(call.context, new, preflight, responses).checks if not one.passed]
+    failed = [one for one in checks.show_preflight(call.context, new, preflight, responses).checks if not one.passed]
     if device_of(preflight.properties.get("minor")) in disks_by_device(call.context.view):
         failed = [one for one in failed if one.property != "minor"]  # the change names the resource and a free number
     places = ("type" if one.property == "type" else f"properties.{one.property}" for one in failed)

@@ -10,12 +10,12 @@ from quorate.control.cluster import quorum as quorum_setting
 from quorate.control.cluster import stop_and_destroy as cluster_stop
 from quorate.control.execution import wait
 from quorate.control.execution.access import Role
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.context import Context
 from quorate.control.execution.read_context import as_of, copy_context
 from quorate.control.groups import checkpoints, dependency_changes
 from quorate.control.queries import availability, incidents, properties, quorum
-from quorate.control.queries.stale_data import why_outdated
+from quorate.control.queries.stale_data import stale_data_problem
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
@@ -44,11 +44,11 @@ async def who_am_i(call: Call[NoInput]) -> views.WhoAmI:
         role=role.name.lower(),
         node=node_name(call.context.view, call.context.node),
         as_of=as_of(call.context),
-        outdated=why_outdated(call.context),
+        outdated=stale_data_problem(call.context),
         certificate_expires_s=known.record.expires_s if known is not None else 0,
         certificate_renews=known is not None and known.record.is_renewable,
         endpoints=users.endpoints(call.context.view),
-        servers=users.servers(call.context.view),
+        servers=users.server_key_hashes(call.context.view),
         authority=call.context.signer.node_ca() if known is not None else "",
         time_s=call.context.wall_time_s(),
         lease_over=report is not None and report.lease_until <= report.now,
@@ -61,7 +61,7 @@ async def change_cluster(call: Call[PropertyChange]) -> ChangeResponse:
     has_address = any(find_common((ADDRESS,), name) is not None for name in call.body.properties)
     response = await call.run_change(
         lambda view, change_context: cluster.change_cluster(view, call.body, change_context),
-        (lambda view, done: wait.core_group_online(done.operation)) if has_address else always_met,  # noqa: ARG005
+        (lambda view, done: wait.until_core_group_online(done.operation)) if has_address else always_met,  # noqa: ARG005
     )
     given = ((find_common(CLUSTER_PROPERTIES, name), value) for name, value in call.body.properties.items())
     return await with_path_warning(response, CLUSTER_PROPERTIES, {one.name: value for one, value in given if one})
@@ -69,10 +69,10 @@ async def change_cluster(call: Call[PropertyChange]) -> ChangeResponse:
 
 async def use_given_certificate(call: Call[GivenCertificate]) -> ChangeResponse:
     """Use a site-provided certificate for the cluster's virtual IP."""
-    if not call.context.signer.belong_together(call.body.certificate, call.body.key):
+    if not call.context.signer.key_matches(call.body.certificate, call.body.key):
         raise Refused([error("site_certificate_unusable", where="certificate")])
     return await call.run_change(
-        lambda view, change_context: certificate.use_given_certificate(view, call.body, change_context)
+        lambda view, change_context: certificate.use_custom_certificate(view, call.body, change_context)
     )
 
 
@@ -83,39 +83,43 @@ async def stop_cluster(call: Call[NoInput]) -> ChangeResponse:
     lists the nodes that are still up.
     """
     return _with_nodes_still_up(
-        call.context, await call.run_change(cluster_stop.stop_cluster, cluster_stop.all_nodes_left)
+        call.context, await call.run_change(cluster_stop.stop_cluster, cluster_stop.until_all_nodes_left)
     )
 
 
 async def destroy_cluster(call: Call[DestroyRequest]) -> ChangeResponse:
     """Stop every node and destroy the cluster. A waiting caller gets the same response as for `stop_cluster`."""
 
-    def destroy(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+    def destroy(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         return cluster_stop.destroy_cluster(view, call.body, change_context)
 
-    return _with_nodes_still_up(call.context, await call.run_change(destroy, cluster_stop.all_nodes_left))
+    return _with_nodes_still_up(call.context, await call.run_change(destroy, cluster_stop.until_all_nodes_left))
 
 
 def _with_nodes_still_up(context: Context, changed: ChangeResponse) -> ChangeResponse:
     """Add the nodes that are still up to the response, if the wait timed out."""
-    return replace(changed, problems=cluster_stop.still_up(context.view)) if changed.outcome == "pending" else changed
+    return (
+        replace(changed, problems=cluster_stop.still_up_warnings(context.view))
+        if changed.outcome == "pending"
+        else changed
+    )
 
 
 async def would_hold(call: Call[NoInput]) -> LossResponse:
     """Check whether quorum would survive losing the nodes in `without` (comma-separated). Nothing is changed."""
     names = tuple(call.query.get("without", "").split(","))
-    return quorum.would_hold(call.context, names)
+    return quorum.check_voter_loss(call.context, names)
 
 
 async def set_quorum(call: Call[QuorumRequest]) -> ChangeResponse:
     """Change the quorum model while the cluster is running."""
     kind, path = quorum_setting.requested_storage(call.body)
     usable = path.startswith("/") or kind in LIGHT_KINDS
-    usable = usable or (kind == "witness" and not quorum_setting.witness_form_problems(path))
+    usable = usable or (kind == "witness" and not quorum_setting.witness_address_problems(path))
     problems = await call.context.check_storage(kind, path) if usable else ()
     return await call.run_change(
         lambda view, change_context: quorum_setting.set_quorum(view, call.body, problems, change_context),
-        lambda _, done: wait.quorum_settled(),  # noqa: ARG005
+        lambda _, done: wait.until_quorum_settled(),  # noqa: ARG005
     )
 
 
@@ -135,7 +139,7 @@ async def list_properties(call: Call[NoInput]) -> PropertyList:
     `kind` selects a kind of object, and `object` selects one object.
     """
     context, kind, name = call.context, call.query.get("kind", ""), call.query.get("object", "")
-    numerous = await in_thread(properties.numerous_properties, copy_context(context, context.types), kind, name)
+    numerous = await in_thread(properties.bulk_properties, copy_context(context, context.types), kind, name)
     return properties.list_properties(context, kind, name, numerous)
 
 

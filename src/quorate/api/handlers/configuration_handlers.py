@@ -18,12 +18,12 @@ from quorate.api.handlers.configuration_input import read_configuration
 from quorate.api.inputs import truncate_problems
 from quorate.control.configuration.apply import apply_configuration, compare_configuration, type_violations
 from quorate.control.configuration.commands import FileInput
-from quorate.control.configuration.present import current_configuration, desired_state, secret_notes
+from quorate.control.configuration.present import current_configuration, desired_state, secret_commands
 from quorate.control.execution import wait
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
-from quorate.control.execution.executor import TemporarilyRefused, in_order
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
+from quorate.control.execution.executor import TemporarilyRefused, with_spec_order_guard
 from quorate.control.execution.lookup import find_resource
-from quorate.control.execution.read_context import as_of, copy_context, not_formed
+from quorate.control.execution.read_context import as_of, copy_context, not_formed_error
 from quorate.control.groups.second_copy import RunningOn
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
@@ -50,7 +50,7 @@ async def export_file(call: Call[NoInput]) -> ConfigurationText:
     """
     context, view = call.context, call.context.view
     if view.cluster is None:
-        raise not_formed(context)
+        raise not_formed_error(context)
     found = current_configuration(view, context.types, call.query.get("managed_by"), states=call.flag("states"))
     comments = [
         f"Configuration of cluster {view.cluster.record.name}.",
@@ -58,7 +58,7 @@ async def export_file(call: Call[NoInput]) -> ConfigurationText:
         "  quorate apply -f FILE --dry-run",
         "  quorate apply -f FILE",
     ]
-    notes = secret_notes(view, found)
+    notes = secret_commands(view, found)
     if notes:
         comments += ["", "The values of secrets are not in this file. These commands set them:"]
         comments += [f"  {note}" for note in notes]
@@ -78,7 +78,7 @@ async def compare_file(call: Call[ConfigurationRequest]) -> ConfigurationDiffere
 async def apply_file(call: Call[ConfigurationRequest]) -> ChangeResponse:
     """Apply a configuration file atomically, with one entry in the history."""
     if call.committed is not None:
-        return await call.run_change(_use_once(Change((), (), call.committed.result)))
+        return await call.run_change(_use_once(Transaction((), (), call.committed.result)))
     context = call.context
     wanted, content = await context.workers["plans"].run(read_configuration, call.body.text)
     violations = dict[str, Sequence[Problem]]()
@@ -140,14 +140,14 @@ async def _already_running(call: Call[ConfigurationRequest], wanted: Configurati
 def _states_reached(view: ClusterView, done: ChangeResult) -> wait.Condition:
     """Return the condition that every group the file started or stopped has reached its desired state."""
     groups = [one.key.removeprefix(keys.INTENT_GROUP) for one in done.objects if one.key.startswith(keys.INTENT_GROUP)]
-    return wait.all_of([wait.group_as_desired(view, group) for group in groups])
+    return wait.all_of([wait.until_desired_state(view, group) for group in groups])
 
 
 class _PlanOutdated(Exception):
     """Raised if the configuration changed before the plan was committed."""
 
 
-async def _plan(call: Call[ConfigurationRequest], given: FileInput, content: FileContent) -> Change[ChangeResult]:
+async def _plan(call: Call[ConfigurationRequest], given: FileInput, content: FileContent) -> Transaction[ChangeResult]:
     """Return the transaction that applies the file. Raise Refused with all problems.
 
     This takes seconds for hundreds of new groups, so a worker does it on a copy of the cache.
@@ -161,7 +161,7 @@ async def _plan(call: Call[ConfigurationRequest], given: FileInput, content: Fil
 
 def _make_plan(
     view: ClusterView, given: FileInput, content: FileContent, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     try:
         change = apply_configuration(view, given, change_context)
     except Refused as refused:
@@ -169,14 +169,14 @@ def _make_plan(
     if content.problems:
         raise Refused(_with_lines(content, content.problems))
     warnings = _with_lines(content, change.result.warnings)
-    return in_order(view, replace(change, result=replace(change.result, warnings=warnings)))
+    return with_spec_order_guard(view, replace(change, result=replace(change.result, warnings=warnings)))
 
 
-def _use_once(planned: Change[ChangeResult]) -> Command:
+def _use_once(planned: Transaction[ChangeResult]) -> Command:
     """Return a command that returns the planned change once, and raises _PlanOutdated on a retry."""
     plans = [planned]
 
-    def command(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+    def command(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         del view, change_context  # the plan has guards on everything that it changes
         if not plans:
             raise _PlanOutdated

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from quorate.api.call import Call
-from quorate.control.groups.adoption import database_of, own_history
+from quorate.control.groups.adoption import data_lineage, database_of
 from quorate.core.reasons import node_name
 from quorate.core.unmanaged import running_servers
 from quorate.model.base import replace
@@ -23,7 +23,7 @@ async def database_job(call: Call[DatabaseJobRequest]) -> DatabaseJob:
     spec = database_of(context.view, request.group)
     if request.will_adopt and (servers := running_servers(context.view, spec.id)):  # their commits are not archived
         raise Refused(servers)
-    data, timeline = own_history(context.view, spec)
+    data, timeline = data_lineage(context.view, spec)
     others = (known.record for known in context.view.resources.values() if known.record.id != spec.id)
     directories = tuple(
         str(values_on(one.properties, str(context.node)).get("data_folder", DATA_DIRECTORY))

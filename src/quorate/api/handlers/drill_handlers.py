@@ -27,7 +27,7 @@ async def start_drill(call: Call[NewDrill]) -> ChangeResponse:
             if call.is_preview
             else drills.start_drill(view, call.body, change_context)
         ),
-        lambda _, done: drills.drill_ended(done.id),
+        lambda _, done: drills.until_drill_ended(done.id),
     )
 
 

@@ -13,16 +13,16 @@ from quorate.api.handlers.can_run_handlers import (
 )
 from quorate.control.cluster import registered_types
 from quorate.control.execution import wait
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, delete
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, delete
 from quorate.control.execution.copy_rules import clone_problems
 from quorate.control.execution.executor import execute, start_change
 from quorate.control.execution.lookup import find_group, find_node, find_resource, require
-from quorate.control.execution.steady_start import NEW_CHECK_S, try_new_checks
+from quorate.control.execution.steady_start import NEW_CHECK_S, wait_for_new_checks
 from quorate.control.groups import group as groups
 from quorate.control.groups import move as moving
 from quorate.control.groups import resource_definition
 from quorate.control.groups.resource_maintenance import set_resource_maintenance
-from quorate.control.groups.start_on_node import group_online_at
+from quorate.control.groups.start_on_node import start_group_on
 from quorate.control.history import set_properties as several
 from quorate.control.queries import resource_types
 from quorate.core.cluster_view import ClusterView
@@ -51,7 +51,7 @@ async def start_group(call: Call[NoInput]) -> ChangeResponse:
         raise Refused([error("loss_with_target", where="to")])
     if to is None:
         return await call.run_change(
-            lambda view, change_context: groups.group_online(
+            lambda view, change_context: groups.start_group(
                 view,
                 call.name,
                 change_context,
@@ -59,15 +59,15 @@ async def start_group(call: Call[NoInput]) -> ChangeResponse:
                 ignore_start_order=now,
                 accept_loss=accept_loss,
             ),
-            lambda _, done: wait.group_online(done.id),
+            lambda _, done: wait.until_group_online(done.id),
             steady=True,
         )
     target = find_node(call.context.view, to, [], "to")
     return await call.run_change(
-        lambda view, change_context: group_online_at(
+        lambda view, change_context: start_group_on(
             view, call.name, to, change_context, ignore_locked=ignore, ignore_start_order=now
         ),
-        lambda _, done: wait.group_online(done.id, target.node if target is not None else 0, done.operation),
+        lambda _, done: wait.until_group_online(done.id, target.node if target is not None else 0, done.operation),
         steady=True,
     )
 
@@ -81,7 +81,7 @@ async def move_group(call: Call[MoveRequest]) -> ChangeResponse:
         lambda view, change_context: moving.move_group(
             view, call.name, call.body, change_context, ignore_locked=ignore
         ),
-        lambda _, done: wait.group_moved(
+        lambda _, done: wait.until_group_moved(
             done.id, done.operation, lambda owner: owner == target.node if target is not None else owner != done.left
         ),
         steady=True,
@@ -94,7 +94,7 @@ async def maintain_resource(call: Call[MaintenanceRequest]) -> ChangeResponse:
     on = call.body.on
     return await call.run_change(
         lambda view, change_context: set_resource_maintenance(view, call.name, call.body, change_context),
-        lambda _, done: wait.resource_maintained(done.id, on=on),
+        lambda _, done: wait.until_resource_maintenance(done.id, on=on),
     )
 
 
@@ -108,17 +108,17 @@ async def destroy_group(call: Call[NoInput]) -> ChangeResponse:
     timeout_s = call.wait_s if call.wait_s is not None else DESTROY_WAIT_S
     ignore = call.flag("ignore_locked")
 
-    def take_offline(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+    def take_offline(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         deletion = [delete(keys.SPEC_GROUP + require(find_group, view, call.name).id)]
         if problems := clone_problems(view, deletion, change_context.types):
             raise Refused(problems)  # otherwise the group would be stopped but not deleted
-        return groups.group_offline(view, call.name, change_context, ignore_locked=ignore)
+        return groups.stop_group(view, call.name, change_context, ignore_locked=ignore)
 
     if call.is_preview and not take_offline(call.context.view, call.change_context()).writes:
         return await _delete(call, call.name)  # a preview of `take_offline` would not show the deletion
     begun = await start_change(call.context, take_offline, call.step_context())
     done = begun.result
-    outcome = await wait.wait_for(call.context, wait.group_offline(done.id), timeout_s, begun.revision)
+    outcome = await wait.wait_for(call.context, wait.until_group_offline(done.id), timeout_s, begun.revision)
     if outcome != "done":
         kept = warning("group_not_deleted", where=f"group.{done.name}", group=done.name)
         return ChangeResponse(id=done.id, name=done.name, changed=done.changed, outcome=outcome, warnings=(kept,))
@@ -181,7 +181,7 @@ async def change_resource(call: Call[ResourceChange]) -> ChangeResponse:
     now = call.context.view.resources.get(response.id)
     if now is None or check_id_of(now.record) == check_before:
         return response
-    found = await try_new_checks(call.context, response.id, NEW_CHECK_S, until_passed=False)
+    found = await wait_for_new_checks(call.context, response.id, NEW_CHECK_S, until_passed=False)
     return replace(response, warnings=(*response.warnings, *found))
 
 
@@ -213,7 +213,7 @@ async def register_type(call: Call[TypeCode]) -> ChangeResponse:
     """Register a resource type for all nodes, or replace its code. The code runs as root on every node."""
     name, types = call.name, call.context.types
 
-    def command(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+    def command(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         return registered_types.register_type(view, name, call.body, change_context)
 
     if call.committed is None and not call.is_preview:
@@ -222,5 +222,7 @@ async def register_type(call: Call[TypeCode]) -> ChangeResponse:
         if command(call.context.view, change_context).writes:
             call.context.note("info", "code of a resource type runs", author=call.author, object=name)
             await in_thread(types.read_code, name, call.body.code)
-    response = await call.run_change(command, lambda _, done: registered_types.nodes_know_type(done.id))
-    return replace(response, warnings=(*response.warnings, *resource_types.unusable_problems(call.context.view, name)))
+    response = await call.run_change(command, lambda _, done: registered_types.until_type_distributed(done.id))
+    return replace(
+        response, warnings=(*response.warnings, *resource_types.unusable_type_problems(call.context.view, name))
+    )

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.api.call import Call, NoInput
-from quorate.control.cluster.replace_keys import keys_settled
-from quorate.control.execution.change import Change, ChangeContext
+from quorate.control.cluster.replace_keys import key_rotation_outcome
+from quorate.control.execution.change import ChangeContext, Transaction
 from quorate.control.execution.executor import TemporarilyRefused, execute, execute_with_snapshot, new_change_context
 from quorate.control.execution.wait import wait_for
 from quorate.control.nodes import join as enrolment
@@ -37,11 +37,11 @@ async def create_token(call: Call[TokenRequest]) -> NewToken:
     """Create a single-use token that lets one machine join the cluster."""
     context = call.context
     # A token contains the CA's fingerprint, so it would be useless if the CA is about to be replaced.
-    if await wait_for(context, keys_settled, KEYS_TIMEOUT_S) != "done":
+    if await wait_for(context, key_rotation_outcome, KEYS_TIMEOUT_S) != "done":
         raise TemporarilyRefused(Refused([error("token_must_wait", where="cluster")]))
     secret, fingerprint = context.entropy(SECRET_BYTES), context.signer.fingerprint()
 
-    def command(view: ClusterView, change_context: ChangeContext) -> Change[NewToken]:
+    def command(view: ClusterView, change_context: ChangeContext) -> Transaction[NewToken]:
         return tokens.create_token(
             view, change_context, call.body, fingerprint=fingerprint, secret=secret, credential=call.caller.credential
         )
@@ -54,7 +54,7 @@ async def revoke_token(call: Call[NoInput]) -> ChangeResponse:
     if call.committed is not None:
         done = call.committed.result
     else:
-        key = await tokens.stored_key(call.context, call.name)
+        key = await tokens.find_token_key(call.context, call.name)
         done = await execute_with_snapshot(
             call.context,
             (key,),
@@ -70,8 +70,10 @@ async def join(call: Call[EnrolmentRequest]) -> EnrolmentResponse:
     key = enrolment.token_key(call.body.secret)
     key_hash = context.signer.request_key_hash(call.body.certificate_request)
 
-    def command(view: ClusterView, snapshot: Snapshot, change_context: ChangeContext) -> Change[enrolment.Enrolled]:
-        return enrolment.enrol(view, call.body, snapshot.get(key), key_hash, change_context)
+    def command(
+        view: ClusterView, snapshot: Snapshot, change_context: ChangeContext
+    ) -> Transaction[enrolment.JoinResult]:
+        return enrolment.enroll(view, call.body, snapshot.get(key), key_hash, change_context)
 
     change_context = new_change_context(context, f"machine {call.body.name}", "join")
     enrolled = await execute_with_snapshot(context, (key,), command, change_context)
@@ -91,8 +93,8 @@ async def join_as_witness(call: Call[WitnessRequest]) -> WitnessResponse:
 
     def command(
         view: ClusterView, snapshot: Snapshot, change_context: ChangeContext
-    ) -> Change[witnesses.WitnessedCluster]:
-        return witnesses.enrol_witness(view, call.body, snapshot.get(key), key_hash, change_context)
+    ) -> Transaction[witnesses.WitnessedCluster]:
+        return witnesses.enroll_witness(view, call.body, snapshot.get(key), key_hash, change_context)
 
     change_context = new_change_context(context, f"machine {call.body.name}", "witness join")
     witnessed = await execute_with_snapshot(context, (key,), command, change_context)
@@ -114,12 +116,12 @@ async def renew_witness_keys(call: Call[WitnessKeysRequest]) -> WitnessKeys:
     context, request = call.context, call.body.certificate_request
     key_hash = context.signer.request_key_hash(request)
 
-    def command(view: ClusterView, change_context: ChangeContext) -> Change[EnrolledWitness]:
-        return witnesses.record_keys(view, key_hash, call.body.key_progress, change_context)
+    def command(view: ClusterView, change_context: ChangeContext) -> Transaction[EnrolledWitness]:
+        return witnesses.record_witness_keys(view, key_hash, call.body.key_progress, change_context)
 
     witness = await execute(context, command, new_change_context(context, "a witness", ""))
     certificate, authorities, key_progress = context.signer.witness_keys(request, witness.name, witness.address)
-    under_way = keys_settled(context.view) != "done"
+    under_way = key_rotation_outcome(context.view) != "done"
     return WitnessKeys(key_progress=key_progress, certificate=certificate, authorities=authorities, under_way=under_way)
 
 
@@ -129,6 +131,6 @@ async def compare_witness_log(call: Call[WitnessLog]) -> WitnessLog:
     This works without the cluster database, which may need that member's vote.
     """
     log, context = MemberLog(call.body.member, call.body.last_entry), call.context
-    note = call.body.in_use and witnesses.is_used_witness(context.view, call.caller.key)
+    note = call.body.in_use and witnesses.is_active_witness(context.view, call.caller.key)
     newest = await context.newest_witness_log(log, note=note)
     return WitnessLog(member=newest.member, last_entry=newest.last_entry)

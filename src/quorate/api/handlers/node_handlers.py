@@ -72,7 +72,7 @@ async def confirm_off(call: Call[ConfirmOffRequest]) -> ChangeResponse:
     heard = frozenset(h.peer.node for h in report.heard if not h.silent) if report is not None else frozenset()
     return await call.run_change(
         lambda view, change_context: confirming.confirm_off(view, call.name, call.body, heard, change_context),
-        lambda view, done: wait.node_stopped(node_of(view, done)),
+        lambda view, done: wait.until_node_stopped(node_of(view, done)),
     )
 
 
@@ -82,11 +82,11 @@ async def fence_node(call: Call[NoInput]) -> ChangeResponse:
     node = require(find_node, context.view, call.name)
     is_repeated = call.committed is not None  # the machine may have rebooted since
     recorded = await call.run_change(
-        lambda view, change_context: fencing.record_request(view, call.name, context.node, change_context)
+        lambda view, change_context: fencing.record_fence_request(view, call.name, context.node, change_context)
     )
     if call.is_preview or is_repeated:
         return recorded
-    problems = await fencing.call_devices(context, node)
+    problems = await fencing.run_fence_devices(context, node)
     return replace(recorded, outcome="failed" if problems else "done", problems=problems)
 
 
@@ -104,7 +104,7 @@ async def evict_node(call: Call[EvictRequest]) -> ChangeResponse:
 
 
 def _until_evicted(view: ClusterView, done: ChangeResult) -> wait.Condition:
-    return wait.node_evicted(node_of(view, done))
+    return wait.until_node_evicted(node_of(view, done))
 
 
 async def node_paths(call: Call[NoInput]) -> NodePaths:
@@ -125,5 +125,5 @@ async def list_paths(call: Call[NoInput]) -> PathMatrix:
         except Damaged:
             return None
 
-    responses = await asyncio.gather(*(query(node) for node in path_views.others_up(call.context)))
+    responses = await asyncio.gather(*(query(node) for node in path_views.peers_up(call.context)))
     return path_views.path_matrix(call.context, [one for one in responses if one is not None])

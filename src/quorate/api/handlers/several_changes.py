@@ -15,8 +15,8 @@ from uuid import UUID
 from quorate.api.call import ONE_CHANGE, Call, Command, ConditionFactory, always_met
 from quorate.api.inputs import read_fields
 from quorate.control.execution.access import Role, require_role
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, with_audit_record
-from quorate.control.execution.combine import CombinedChange
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit_record
+from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.lookup import find_group, find_resource
 from quorate.control.execution.wait import Condition, all_of
 from quorate.core.cluster_view import ClusterView
@@ -196,9 +196,9 @@ def _match_path(pattern: str, path: str) -> dict[str, str] | None:
 
 def _combine(
     view: ClusterView, change_context: ChangeContext, parts: list[_Part], title: str, done: list[ChangeResult]
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Combine the parts into one transaction. `done` receives the result of each part."""
-    combined, problems = CombinedChange(view.copy_with_writes(()), owns_view=True), list[Problem]()
+    combined, problems = TransactionBuilder(view.copy_with_writes(()), owns_view=True), list[Problem]()
     done.clear()
     for number, part in enumerate(parts):
         if number - len(done) >= MAX_PROBLEMS:  # each unknown name costs a search for a similar one
@@ -220,7 +220,7 @@ def _combine(
         changed=bool(combined.writes),
         warnings=tuple(warning for one in done for warning in one.warnings),
     )
-    change = combined.change(result)
+    change = combined.build(result)
     if not combined.writes:
         return change
     names = tuple(dict.fromkeys(one.name for one in done))

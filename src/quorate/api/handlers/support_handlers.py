@@ -8,7 +8,7 @@ from typing import Final
 from quorate.api.call import Call, NoInput
 from quorate.api.inputs import read_limit
 from quorate.control.cluster import alert_receivers
-from quorate.control.execution.lookup import find_instance_resource, require, whole_number
+from quorate.control.execution.lookup import find_instance_resource, parse_uint, require
 from quorate.model.base import Damaged, decode, encode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused
@@ -47,7 +47,7 @@ async def resource_log(call: Call[NoInput]) -> ResourceLog:
     named = require(find_instance_resource, view, call.name).id
     resource, limit = stored_id(named), read_limit(call.query.get("limit")) or DEFAULT_LINES
     pairs = (one.partition(":") for one in call.query.get("after", "").split(","))
-    after_us = {whole_number(node): whole_number(at_us) or 0 for node, _, at_us in pairs}
+    after_us = {parse_uint(node): parse_uint(at_us) or 0 for node, _, at_us in pairs}
 
     async def query(node: NodeSpec) -> ResourceLog | None:
         request = ResourceLogRequest(resource=resource, limit=limit, after_us=after_us.get(node.node, 0))

@@ -10,7 +10,7 @@ from quorate.api.sign_in import SECRET_BYTES, hash_new_password
 from quorate.control.cluster import sessions, users
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import MAX_ATTEMPTS, ChangeOutcomeUnknown, TemporarilyRefused, execute
-from quorate.control.execution.read_context import utc_text
+from quorate.control.execution.read_context import format_rfc3339
 from quorate.core.core_group import cluster_addresses
 from quorate.model.problems import Refused, error
 from quorate.model.sessions import LINK_S
@@ -67,7 +67,9 @@ async def revoke_user(call: Call[NoInput]) -> ChangeResponse:
         return response
     with contextlib.suppress(TemporarilyRefused):  # its response would claim that nothing changed
         for _ in range(MAX_ATTEMPTS):
-            rest = await execute(call.context, lambda view, at: users.revoke_rest(view, name, at), call.step_context())
+            rest = await execute(
+                call.context, lambda view, at: users.revoke_remaining(view, name, at), call.step_context()
+            )
             if not rest.changed:
                 return response
     raise ChangeOutcomeUnknown(Refused([error("revocation_unfinished", where=f"user.{name}", user=response.name)]))
@@ -76,7 +78,7 @@ async def revoke_user(call: Call[NoInput]) -> ChangeResponse:
 async def make_sign_in_link(call: Call[NoInput]) -> SignInLinkResponse:
     """Create a single-use link that signs the caller in to the console."""
     code = secrets.token_urlsafe(SECRET_BYTES)
-    own = sessions.hash_of(code)
+    own = sessions.token_hash(code)
     await execute(
         call.context,
         lambda view, change_context: sessions.create_link(view, call.caller, call.context.node, own, change_context),
@@ -99,7 +101,7 @@ def _sign_certificate(context: Context, record: UserCertificate, request: str) -
         certificate=certificate,
         authority=ca,
         cluster=view.cluster.record.name if view.cluster is not None else "",
-        servers=users.servers(view),
+        servers=users.server_key_hashes(view),
         endpoints=users.endpoints(view),
-        expires_at=utc_text(record.expires_s),
+        expires_at=format_rfc3339(record.expires_s),
     )

@@ -11,7 +11,7 @@ import contextlib
 from quorate.api.call import Call, NoInput
 from quorate.api.handlers.node_handlers import list_paths
 from quorate.control.execution.read_context import run_in_thread
-from quorate.control.queries.paths import others_up
+from quorate.control.queries.paths import peers_up
 from quorate.control.queries.validation import joining_refusals, validation_report
 from quorate.core.reasons import node_name
 from quorate.model.base import Damaged, decode, encode, replace
@@ -48,7 +48,7 @@ async def validate_cluster(call: Call[NoInput]) -> ValidationReport:
             clocks_s[node.name] = facts.wall_time_s - context.wall_time_s()
         return facts
 
-    others, own_name = others_up(context), node_name(context.view, context.node)
+    others, own_name = peers_up(context), node_name(context.view, context.node)
     own, paths, responses = await asyncio.gather(
         context.machine_facts(LOCAL_ETCD_WAIT_S), list_paths(call), asyncio.gather(*map(query, others))
     )
@@ -83,7 +83,7 @@ async def check_joining(call: Call[JoiningCheck]) -> JoiningResponse:
             with contextlib.suppress(Damaged):
                 sent[node.name] = decode(response, SentProbes, node.name)
 
-    await asyncio.gather(*map(query, (context.view.nodes[context.node].record, *others_up(context))))
+    await asyncio.gather(*map(query, (context.view.nodes[context.node].record, *peers_up(context))))
     return JoiningResponse(refusals=refusals, sent=sent)
 
 

@@ -12,7 +12,7 @@ from typing import Final
 
 from quorate.control.backup.secrets import secrets_for_backup
 from quorate.control.cluster.properties import cluster_record
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import read_store
 from quorate.core.cluster_view import ClusterView
@@ -27,7 +27,7 @@ from quorate.runtime.threads import in_thread
 from quorate.wire.backup_archive import entries_digest, entry_lines, write_archive
 
 READ_TIMEOUT_S: Final = 15.0
-LEFT_OUT: Final = (db.PASSWORD, db.SESSION, db.SIGN_IN_LINK)
+EXCLUDED_PREFIXES: Final = (db.PASSWORD, db.SESSION, db.SIGN_IN_LINK)
 """Key prefixes that are excluded from backups."""
 
 
@@ -41,24 +41,26 @@ async def take_backup(
     """
     cluster = cluster_record(context.view).record
     snapshot = await read_store(context, prefixes=("",), timeout_s=READ_TIMEOUT_S)
-    snapshot = replace(snapshot, items=tuple(item for item in snapshot.items if not item.key.startswith(LEFT_OUT)))
+    snapshot = replace(
+        snapshot, items=tuple(item for item in snapshot.items if not item.key.startswith(EXCLUDED_PREFIXES))
+    )
     node, at = node_name(context.view, context.node), context.wall_time()
 
     def work() -> BackupArchive:
         items, missing = secrets_for_backup(snapshot.items, context.secret_keys, keys)
-        return pack(replace(snapshot, items=items), cluster, node, at, author, reason, form, missing)
+        return build_archive(replace(snapshot, items=items), cluster, node, at, author, reason, form, missing)
 
     return await in_thread(work)
 
 
-def record_backup(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+def record_backup(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Write an audit record of who takes a backup, because a backup reveals more than any other response."""
     cluster = cluster_record(view).record
-    change = Change((), (), ChangeResult(id=cluster.id, name=cluster.name))
+    change = Transaction((), (), ChangeResult(id=cluster.id, name=cluster.name))
     return audited(change, change_context, "back up", "cluster")
 
 
-def pack(
+def build_archive(
     snapshot: Snapshot,
     cluster: ClusterSpec,
     node: str,

@@ -6,7 +6,7 @@ backup archive. If any part of it is corrupt, the whole snapshot is rejected.
 
 from __future__ import annotations
 
-from quorate.control.execution.specifications import class_of, to_plain
+from quorate.control.execution.specifications import spec_class_of, to_plain
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model.backup.archive import Backup
@@ -17,7 +17,7 @@ from quorate.model.records import KeyValue, Position
 from quorate.schema.objects import DesiredState
 
 
-class CopiedNode(Value, frozen=True, kw_only=True):
+class SnapshotNode(Value, frozen=True, kw_only=True):
     """A node as recorded in the store snapshot."""
 
     name: str
@@ -27,7 +27,7 @@ class CopiedNode(Value, frozen=True, kw_only=True):
     addresses: dict[str, str]
 
 
-class CopiedGroup(Value, frozen=True, kw_only=True):
+class SnapshotGroup(Value, frozen=True, kw_only=True):
     """A group as recorded in the store snapshot."""
 
     name: str
@@ -51,8 +51,8 @@ class SnapshotView(Value, frozen=True, kw_only=True):
     """The age of the snapshot in seconds, by this machine's clock."""
     coordinator: str
     epoch: int
-    nodes: tuple[CopiedNode, ...]
-    groups: tuple[CopiedGroup, ...]
+    nodes: tuple[SnapshotNode, ...]
+    groups: tuple[SnapshotGroup, ...]
     specifications: dict[str, Plain]
     """Every spec, by store key. Specs contain the names of secrets, but not their values."""
     unreadable: tuple[str, ...] = ()
@@ -69,7 +69,7 @@ def view_snapshot(snapshot: Backup, age_s: float) -> SnapshotView:
     coordinator = view.authority.coordinator
     specifications, unreadable = dict[str, Plain](), dict(view.damaged) | dict(view.authority.damaged)
     for entry in snapshot.entries:
-        found = class_of(entry.key)
+        found = spec_class_of(entry.key)
         if found is not None:
             try:
                 specifications[entry.key] = to_plain(decode(entry.value, found[1], entry.key))
@@ -86,7 +86,7 @@ def view_snapshot(snapshot: Backup, age_s: float) -> SnapshotView:
         coordinator=node_name(view, coordinator.record.node) if coordinator is not None else "",
         epoch=view.authority.epoch,
         nodes=tuple(
-            CopiedNode(
+            SnapshotNode(
                 name=known.record.name,
                 number=node,
                 state=members[node].record.state if node in members else "down",
@@ -101,10 +101,10 @@ def view_snapshot(snapshot: Backup, age_s: float) -> SnapshotView:
     )
 
 
-def _group(view: ClusterView, group: str) -> CopiedGroup:
+def _group(view: ClusterView, group: str) -> SnapshotGroup:
     assignment = view.assignments.get(group)
     members = view.resources_of.get(group, {}).values()
-    return CopiedGroup(
+    return SnapshotGroup(
         name=view.groups[group].record.name,
         owner=node_name(view, assignment.record.owner) if assignment is not None else "",
         desired_state="online" if view.intent(group).persistent_state else "offline",

@@ -10,24 +10,24 @@ from __future__ import annotations
 import contextlib
 from typing import Final
 
-from quorate.control.backup.restore_checkpoints import restore_saved_files, saved_file_warnings
-from quorate.control.backup.restore_checks import object_problems, type_problems, unloaded_types
+from quorate.control.backup.restore_checkpoints import checkpoint_warnings, restore_checkpoint_files
+from quorate.control.backup.restore_checks import object_problems, type_problems, unloaded_type_warnings
 from quorate.control.backup.restore_nodes import kept_setting_warnings, lost_label_problems
 from quorate.control.backup.restore_plan import (
-    RestorePartResult,
+    RestoreBatchResult,
     RestoreUnit,
     busy_groups,
     cluster_setting_problems,
     find_differences,
-    left_offline,
+    groups_left_offline,
     next_units,
     removal_problems,
-    restore_part,
+    restore_batch,
 )
 from quorate.control.backup.restore_selection import BackupContents, read_contents, translate_node_numbers
 from quorate.control.backup.secrets import restore_secrets
 from quorate.control.cluster.properties import cluster_record
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, no_change
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import (
     ChangeOutcomeUnknown,
@@ -38,9 +38,9 @@ from quorate.control.execution.executor import (
     start_change,
 )
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.control.execution.wait import group_offline as until_offline
+from quorate.control.execution.wait import until_group_offline as until_offline
 from quorate.control.execution.wait import wait_for
-from quorate.control.groups.group import group_offline
+from quorate.control.groups.group import stop_group
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
@@ -57,7 +57,7 @@ from quorate.wire.backup_archive import read_archive
 
 OFFLINE_TIMEOUT_S: Final = 60.0
 MAX_PARTS: Final = 1000
-FAILURES: Final = (Refused, TemporarilyRefused, ChangeOutcomeUnknown)
+CHANGE_ERRORS: Final = (Refused, TemporarilyRefused, ChangeOutcomeUnknown)
 
 
 async def restore(
@@ -83,10 +83,10 @@ async def restore(
     problems += await in_thread(lambda: restore_secrets(context.view, wanted, own_keys, keys, preview=request.preview))
     problems += cluster_setting_problems(context.view, wanted)
     problems += kept_setting_warnings(context.view, wanted, same_cluster=same)
-    problems += saved_file_warnings(context.view, wanted, same_cluster=same)
+    problems += checkpoint_warnings(context.view, wanted, same_cluster=same)
     problems += [] if request.confirmed or request.force else _others_up(context)
     if request.preview:
-        problems += unloaded_types(wanted, context.types)
+        problems += unloaded_type_warnings(wanted, context.types)
     elif not has_errors(problems):
         problems += await in_thread(type_problems, wanted, context.types)
 
@@ -109,7 +109,9 @@ async def restore(
         raise Refused(dict.fromkeys(problems))
     detail = f"backup of {manifest.cluster_name} at revision {manifest.revision}, {manifest.at}"
 
-    def command(view: ClusterView, snapshot: Snapshot, change_context: ChangeContext) -> Change[RestorePartResult]:
+    def command(
+        view: ClusterView, snapshot: Snapshot, change_context: ChangeContext
+    ) -> Transaction[RestoreBatchResult]:
         left = current_differences(view)
         busy_now = busy_groups(view, left)
         prevented = _busy(busy_now, force=False) + removal_problems(view, left)
@@ -117,27 +119,27 @@ async def restore(
         if prevented:
             raise Refused(prevented)
         return (
-            restore_part(left, snapshot, change_context, cluster, detail)
+            restore_batch(left, snapshot, change_context, cluster, detail)
             if left
-            else Change((), (), RestorePartResult())
+            else Transaction((), (), RestoreBatchResult())
         )
 
     items: tuple[RestoreItem, ...] = ()
     previous = [(group, context.view.intent(group.id)) for group in busy]
     try:
         await _take_offline(context, previous, author, reason or "restore of a backup")
-        await restore_saved_files(context, wanted, same_cluster=same)
+        await restore_checkpoint_files(context, wanted, same_cluster=same)
         for parts in range(MAX_PARTS):
             names = tuple(key for unit in next_units(current_differences(context.view)) for key in unit.names)
             done = await execute_with_snapshot(context, names, command, new_change_context(context, author, reason))
             if not done.items:
-                offline = left_offline(context.view, found)
+                offline = groups_left_offline(context.view, found)
                 problems += _offline_warnings(offline)
                 names_offline = tuple(group.name for group in offline)
                 return replace(response, left_offline=names_offline, items=items, parts=parts, problems=tuple(problems))
             items += done.items
         raise TemporarilyRefused(Refused([error("restore_unfinished")]))
-    except FAILURES as failed:
+    except CHANGE_ERRORS as failed:
         stopped = [group for group, intent in previous if _was_stopped(context.view, group.id, intent)]
         failed.problems += tuple(_offline_warnings(stopped))
         raise
@@ -187,16 +189,16 @@ async def _take_offline(
     try:
         for group, _ in previous:
             await _stop(context, group, new_change_context(context, author, reason))
-    except FAILURES:
+    except CHANGE_ERRORS:
         for group, intent in previous:
-            with contextlib.suppress(*FAILURES):
+            with contextlib.suppress(*CHANGE_ERRORS):
                 await _start_again(context, group, intent, new_change_context(context, author, "the restore failed"))
         raise
 
 
 async def _stop(context: Context, group: GroupSpec, change_context: ChangeContext) -> None:
     begun = await start_change(
-        context, lambda view, change_context: group_offline(view, group.id, change_context), change_context
+        context, lambda view, change_context: stop_group(view, group.id, change_context), change_context
     )
     if await wait_for(context, until_offline(group.id), OFFLINE_TIMEOUT_S, begun.revision) != "done":
         late = error("group_did_not_stop", where=group.name, group=group.name, limit=f"{OFFLINE_TIMEOUT_S:.0f}")
@@ -208,7 +210,7 @@ async def _start_again(
 ) -> None:
     """Restore the previous desired states of a group that the restore stopped."""
 
-    def command(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+    def command(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         if not _was_stopped(view, group.id, previous):
             return no_change(ChangeResult(id=group.id, name=group.name, changed=False))
         intent = view.intent(group.id)

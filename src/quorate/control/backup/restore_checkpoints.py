@@ -26,7 +26,7 @@ from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreUnavailable
 WRITE_TIMEOUT_S: Final = 10.0
 
 
-def saved_file_warnings(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -> list[Problem]:
+def checkpoint_warnings(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -> list[Problem]:
     """Return a warning for each checkpoint whose files cannot be restored in this cluster."""
     found = []
     for spec, point in _checkpoints_to_restore(view, wanted):
@@ -36,7 +36,7 @@ def saved_file_warnings(view: ClusterView, wanted: BackupContents, *, same_clust
     return found
 
 
-async def restore_saved_files(context: Context, wanted: BackupContents, *, same_cluster: bool) -> None:
+async def restore_checkpoint_files(context: Context, wanted: BackupContents, *, same_cluster: bool) -> None:
     """Write the files of all checkpoints of the resources that will be restored.
 
     Raises TemporarilyRefused or Refused.

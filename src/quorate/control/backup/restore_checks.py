@@ -24,7 +24,7 @@ from quorate.control.groups.checkpoints import checkpoint_path_problems
 from quorate.control.groups.dependencies import resource_cycle_problems
 from quorate.control.groups.group_sets import group_cycle_problems
 from quorate.control.groups.placement_warnings import time_zone_problems
-from quorate.control.groups.resource_definition import specification_problems, with_type_requirements
+from quorate.control.groups.resource_definition import spec_problems, with_type_requirements
 from quorate.core.backup_schedule import schedule_problems
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fault_domains import path_of
@@ -66,7 +66,7 @@ def object_problems(backup: Backup, wanted: BackupContents, types: TypeCatalogue
     objects += len(wanted.fences) + len(wanted.receivers) + len(wanted.types)
     if objects > MAX_OBJECTS:
         return [error("backup_too_large", where="archive", objects=objects, most=MAX_OBJECTS)]
-    return list(_problems(_cluster_of(backup), wanted, types))
+    return list(_problems(_view_of(backup), wanted, types))
 
 
 def type_problems(wanted: BackupContents, types: TypeCatalogue) -> list[Problem]:
@@ -83,12 +83,12 @@ def type_problems(wanted: BackupContents, types: TypeCatalogue) -> list[Problem]
         if manifest is None or isinstance(manifest, str):
             found.append(warning("type_not_here", where=name, type=spec.type, resource=name))
         else:
-            found += _placed(f"resource/{name}", specification_problems(spec, manifest))
+            found += _prefixed(f"resource/{name}", spec_problems(spec, manifest))
             wanted.resources[spec.id] = with_type_requirements(spec, manifest)
     return found
 
 
-def unloaded_types(wanted: BackupContents, types: TypeCatalogue) -> list[Problem]:
+def unloaded_type_warnings(wanted: BackupContents, types: TypeCatalogue) -> list[Problem]:
     """Return a warning for each resource type that is not built in.
 
     A preview does not load such types, so only the real restore validates their resources.
@@ -111,39 +111,39 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
         if not found:
             found = [*timing_problems(wanted.cluster), *schedule_problems(wanted.cluster)]
             found += time_zone_problems(wanted.cluster)
-        yield from _placed("cluster", found)
+        yield from _prefixed("cluster", found)
     for node in wanted.nodes:
         found = [one for name in (node.name, *path_of(node)) for one in name_problems(name, "name", host=True)]
-        yield from _placed(f"node/{node.name}", found + record_problems(NODE, node, NODE.settable))
+        yield from _prefixed(f"node/{node.name}", found + record_problems(NODE, node, NODE.settable))
     domains = wanted.fault_domains.domains if wanted.fault_domains is not None else {}
     for domain in domains.values():
         found = name_problems(domain.name, "name", host=True) + parent_problems(domains, domain)
-        yield from _placed(f"fault_domain/{domain.name}", found)
+        yield from _prefixed(f"fault_domain/{domain.name}", found)
     for network in wanted.networks:
         found = name_problems(network.name, "name") + record_problems(NETWORK, network, NETWORK_PROPERTIES)
-        yield from _placed(f"network/{network.name}", found)
+        yield from _prefixed(f"network/{network.name}", found)
     startable = wanted.groups.keys() | wanted.sets.keys()
     for group in wanted.groups.values():
         found = name_problems(group.name, "name") + record_problems(GROUP, group, GROUP_PROPERTIES)
         found += _missing("group or set", group.depends_on, startable)
-        yield from _placed(f"group/{group.name}", found)
+        yield from _prefixed(f"group/{group.name}", found)
     for one in wanted.sets.values():
         found = name_problems(one.name, "name") + record_problems(SET, one, SET.settable)
         found += _missing("group or set", one.depends_on, wanted.sets) + _missing(
             "group", (one.groups,), wanted.groups, "groups"
         )
-        yield from _placed(f"set/{one.name}", found)
+        yield from _prefixed(f"set/{one.name}", found)
     yield from group_cycle_problems(view, {}, {})
     for device in wanted.fences.values():
-        yield from _placed(f"fence_device/{device.name}", device_problems(device))
+        yield from _prefixed(f"fence_device/{device.name}", device_problems(device))
     for receiver in wanted.receivers.values():
-        yield from _placed(f"alert_receiver/{receiver.name}", receiver_problems(receiver, receiver.secrets))
+        yield from _prefixed(f"alert_receiver/{receiver.name}", receiver_problems(receiver, receiver.secrets))
     for check in wanted.checks.values():
-        yield from _placed(f"check/{check.name}", check_problems(check))
+        yield from _prefixed(f"check/{check.name}", check_problems(check))
     for count, (name, record) in enumerate(wanted.types.items(), start=1):
-        yield from _placed(f"resource_type/{name}", registration_problems(record, types, count))
+        yield from _prefixed(f"resource_type/{name}", registration_problems(record, types, count))
     for resource in list(wanted.resources.values()):
-        yield from _placed(
+        yield from _prefixed(
             f"resource/{view.resource_name(resource)}",
             _resource(wanted, resource, view.resources_of.get(resource.group, {}), types),
         )
@@ -158,7 +158,7 @@ def _problems(view: ClusterView, wanted: BackupContents, types: TypeCatalogue) -
     yield from _names("group set", (spec.name for spec in wanted.sets.values()))
 
 
-def _cluster_of(backup: Backup) -> ClusterView:
+def _view_of(backup: Backup) -> ClusterView:
     """Return a `ClusterView` with the groups, resources and group sets of the backup."""
     view, revision = ClusterView(), backup.manifest.revision
     prefixes = (keys.SPEC_GROUP, keys.SPEC_RESOURCE, keys.SPEC_SET)
@@ -176,7 +176,7 @@ def _resource(
     wanted: BackupContents, spec: ResourceSpec, members: Container[str], types: TypeCatalogue
 ) -> list[Problem]:
     manifest = types.find(spec.type) if _is_installed(spec.type, wanted, types) else None
-    found = specification_problems(spec, manifest)
+    found = spec_problems(spec, manifest)
     if manifest is not None:
         wanted.resources[spec.id] = with_type_requirements(spec, manifest)
     elif not _TYPE.fullmatch(spec.type):
@@ -215,6 +215,6 @@ def _names(kind: str, names: Iterable[str]) -> Iterator[Problem]:
         seen.add(name.casefold())
 
 
-def _placed(place: str, problems: Iterable[Problem]) -> list[Problem]:
+def _prefixed(place: str, problems: Iterable[Problem]) -> list[Problem]:
     """Prefix each problem's `where` with the kind and name of the object."""
     return [replace(one, where=f"{place}.{one.where}" if one.where else place) for one in problems]

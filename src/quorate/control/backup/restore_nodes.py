@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from quorate.control.backup.restore_selection import OF_NODES, BackupContents
-from quorate.control.execution.group_state import label_problems
+from quorate.control.backup.restore_selection import RESTORED_NODE_PROPERTIES, BackupContents
+from quorate.control.execution.group_state import removed_label_problems
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
@@ -16,9 +16,9 @@ from quorate.model.quorum.configuration import QuorumSpec
 
 def restored_nodes(view: ClusterView, wanted: BackupContents) -> Iterator[tuple[NodeSpec, NodeSpec]]:
     """Yield the current and the restored spec of each node that differs from the backup."""
-    for there in wanted.nodes:
-        if (known := view.nodes.get(there.node)) is not None:
-            restored = replace(known.record, **{name: getattr(there, name) for name in OF_NODES})
+    for saved in wanted.nodes:
+        if (known := view.nodes.get(saved.node)) is not None:
+            restored = replace(known.record, **{name: getattr(saved, name) for name in RESTORED_NODE_PROPERTIES})
             if restored != known.record:
                 yield known.record, restored
 
@@ -26,14 +26,14 @@ def restored_nodes(view: ClusterView, wanted: BackupContents) -> Iterator[tuple[
 def lost_label_problems(view: ClusterView, wanted: BackupContents, stopped: frozenset[str]) -> Iterator[Problem]:
     """Yield a problem for each label that a running group would lose. `stopped` are the ids of groups that stop."""
     for current, restored in restored_nodes(view, wanted):
-        yield from label_problems(view, current, restored, stopped)
+        yield from removed_label_problems(view, current, restored, stopped)
 
 
 def kept_setting_warnings(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -> Iterator[Problem]:
     """Yield a warning for each difference in votes or access. An old backup must not change these."""
-    for there in wanted.nodes:
-        if (known := view.nodes.get(there.node)) is not None and known.record.weight != there.weight:
-            yield warning("node_weight_kept", where=known.record.name, node=known.record.name, weight=there.weight)
+    for saved in wanted.nodes:
+        if (known := view.nodes.get(saved.node)) is not None and known.record.weight != saved.weight:
+            yield warning("node_weight_kept", where=known.record.name, node=known.record.name, weight=saved.weight)
     current = view.quorum.record if view.quorum is not None else QuorumSpec()
     if differences := [one for one in _settings(view, wanted.quorum or current) if one not in _settings(view, current)]:
         yield warning("quorum_settings_kept", where="quorum", settings=", ".join(differences))

@@ -18,11 +18,11 @@ from quorate.control.backup.restore_nodes import restored_nodes
 from quorate.control.backup.restore_selection import BackupContents
 from quorate.control.cluster.heartbeat_settings import timing_problems, with_settled_profile
 from quorate.control.cluster.properties import cluster_record
-from quorate.control.execution.change import Change, ChangeContext, delete, put, with_audit_record
+from quorate.control.execution.change import ChangeContext, Transaction, delete, put, with_audit_record
 from quorate.control.execution.group_state import is_group_offline
 from quorate.control.execution.lookup import guard_group, guard_intent
 from quorate.control.execution.node_values import with_node_names
-from quorate.control.groups.checkpoints import resource_data_deletions, saved_data_deletions
+from quorate.control.groups.checkpoints import checkpoint_deletions, resource_data_deletions
 from quorate.control.groups.requirements import deletion_guards, deletion_problems
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
@@ -43,14 +43,14 @@ from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpe
 from quorate.model.secret import Secret
 from quorate.model.topology import NetworkSpec
 
-PART_WRITES: Final = 1000
+MAX_BATCH_WRITES: Final = 1000
 """The maximum number of writes in one transaction. The store accepts up to 2048 guards and 2048 writes."""
-PART_BYTES: Final = 1_000_000
+MAX_BATCH_BYTES: Final = 1_000_000
 MAX_VALUE_LENGTH: Final = 300
 """The maximum number of characters that a preview shows of a value."""
 
 
-class RestorePartResult(Value, frozen=True, kw_only=True):
+class RestoreBatchResult(Value, frozen=True, kw_only=True):
     """The changes made by one transaction of a restore. Empty if cluster and backup no longer differ."""
 
     items: tuple[RestoreItem, ...] = ()
@@ -112,7 +112,7 @@ def busy_groups(view: ClusterView, found: list[RestoreUnit]) -> list[GroupSpec]:
     ]
 
 
-def left_offline(view: ClusterView, found: list[RestoreUnit]) -> list[GroupSpec]:
+def groups_left_offline(view: ClusterView, found: list[RestoreUnit]) -> list[GroupSpec]:
     """Return the groups that the restore changed and left offline."""
     touched = {write.key.removeprefix(keys.SPEC_GROUP) for unit in found for write in unit.writes}
     return sorted(
@@ -147,9 +147,9 @@ def cluster_setting_problems(view: ClusterView, wanted: BackupContents) -> list[
     return problems
 
 
-def restore_part(
+def restore_batch(
     found: list[RestoreUnit], snapshot: Snapshot, change_context: ChangeContext, cluster: ClusterSpec, detail: str
-) -> Change[RestorePartResult]:
+) -> Transaction[RestoreBatchResult]:
     """Build a transaction with as many units as fit, and its audit record."""
     taken = next_units(found)
     guards = [guard for unit in taken for guard in unit.guards]
@@ -162,7 +162,7 @@ def restore_part(
     named = {write.key for write in writes if isinstance(write, Put)}
     writes = [write for write in writes if isinstance(write, Put) or write.key not in named]
     items = tuple(item for unit in taken for item in unit.items)
-    change = Change(tuple(dict.fromkeys(guards)), tuple(dict.fromkeys(writes)), RestorePartResult(items=items))
+    change = Transaction(tuple(dict.fromkeys(guards)), tuple(dict.fromkeys(writes)), RestoreBatchResult(items=items))
     return with_audit_record(
         change,
         change_context,
@@ -179,7 +179,7 @@ def next_units(found: list[RestoreUnit]) -> list[RestoreUnit]:
     taken, writes, size = list[RestoreUnit](), 0, 0
     for unit in found:
         writes, size = writes + len(unit.writes) + len(unit.names), size + unit.size_bytes
-        if taken and (writes > PART_WRITES or size > PART_BYTES):
+        if taken and (writes > MAX_BATCH_WRITES or size > MAX_BATCH_BYTES):
             break
         taken.append(unit)
     return taken
@@ -240,7 +240,7 @@ def _resource(view: ClusterView, spec: ResourceSpec, name: str, unit: RestoreUni
         previous = replace(known.record, properties=with_node_names(view, known.record.properties))
         action = RestoreItem(action="changed", kind="resource", name=name, detail=_fields(previous, shown))
         kept = {point.id for point in spec.checkpoints}
-        unit.writes += saved_data_deletions(view, spec.id, [p for p in known.record.checkpoints if p.id not in kept])
+        unit.writes += checkpoint_deletions(view, spec.id, [p for p in known.record.checkpoints if p.id not in kept])
     unit.items.append(action)
     unit.guards.append(guard(keys.SPEC_RESOURCE + spec.id, known))
     unit.writes.append(put(keys.SPEC_RESOURCE + spec.id, spec))

@@ -22,7 +22,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
 from quorate.control.execution.lookup import find_node
-from quorate.control.groups.durability import NODE_LISTS
+from quorate.control.groups.durability import NODE_LIST_PROPERTIES
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.alerts import AlertReceiver
@@ -44,7 +44,7 @@ from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.workload import GroupIntent, GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.model.topology import NetworkSpec
 
-RESTORABLE: Final = (
+RESTORABLE_PREFIXES: Final = (
     keys.SPEC_CLUSTER,
     keys.SPEC_NODE,
     keys.SPEC_FAULT_DOMAINS,
@@ -64,7 +64,7 @@ RESTORABLE: Final = (
     keys.STORED_VALUES,
 )
 """The key prefixes that a restore reads."""
-OF_NODES: Final = tuple(one.name for one in NODE.settable if one.name != "weight")
+RESTORED_NODE_PROPERTIES: Final = tuple(one.name for one in NODE.settable if one.name != "weight")
 """The node properties that a restore sets. The weight is excluded, because it determines votes."""
 
 _ID: Final = re.compile(r"[A-Za-z0-9-]{1,64}")
@@ -124,17 +124,17 @@ class BackupContents(MutableState):
         return full_name(group.name if group is not None else spec.group, spec.name)
 
 
-def restorable(entries: Iterable[BackupEntry]) -> tuple[BackupEntry, ...]:
+def restorable_entries(entries: Iterable[BackupEntry]) -> tuple[BackupEntry, ...]:
     """Return the entries of a backup that a restore reads, with the defaults of records that were never written."""
     values = {keys.SPEC_FAULT_DOMAINS: encode(FaultDomainTree()), keys.SPEC_QUORUM: encode(QuorumSpec())}
-    values |= {entry.key: entry.value for entry in entries if entry.key.startswith(RESTORABLE)}
+    values |= {entry.key: entry.value for entry in entries if entry.key.startswith(RESTORABLE_PREFIXES)}
     return tuple(BackupEntry(key=key, value=values[key]) for key in sorted(values))
 
 
 def read_contents(backup: Backup, problems: list[Problem]) -> BackupContents:
     """Decode the objects of a backup. Append to `problems` for each corrupt record."""
     wanted = BackupContents()
-    for entry in (one for one in backup.entries if one.key.startswith(RESTORABLE)):
+    for entry in (one for one in backup.entries if one.key.startswith(RESTORABLE_PREFIXES)):
         try:
             _read(wanted, entry)
         except Damaged as damaged:
@@ -163,7 +163,9 @@ def translate_node_numbers(
         owners = _owners(resource.possible_owners, numbers)
         values = with_nodes(resource.properties, {str(old): str(new) for old, new in numbers.items()}.get)
         name, lists = wanted.full_name(resource), dict[str, Any]()
-        for field in NODE_LISTS:  # the name of a missing node stays, so that the rule holds if this node joins
+        for (
+            field
+        ) in NODE_LIST_PROPERTIES:  # the name of a missing node stays, so that the rule holds if this node joins
             given = {one.casefold(): one for one in getattr(resource, field)}
             renamed = (new if (new := new_names.get(key, one)).casefold() != key else one for key, one in given.items())
             lists[field] = tuple(dict.fromkeys(renamed))
@@ -183,7 +185,7 @@ def _nodes(wanted: BackupContents, numbers: Mapping[int, int], mapped: set[str],
     for spec in sorted(wanted.nodes, key=lambda spec: spec.name.casefold() not in mapped):
         if spec.node in numbers and numbers[spec.node] not in kept:
             kept[numbers[spec.node]] = replace(spec, node=numbers[spec.node])
-        elif lost := ", ".join(name for name in OF_NODES if getattr(spec, name)):
+        elif lost := ", ".join(name for name in RESTORED_NODE_PROPERTIES if getattr(spec, name)):
             problems.append(warning("node_properties_left_out", where=spec.name, node=spec.name, properties=lost))
     wanted.nodes = list(kept.values())
     if wanted.quorum is not None:
@@ -217,7 +219,7 @@ def _read(wanted: BackupContents, entry: BackupEntry) -> None:
     if len(value) > CHUNK_BYTES:
         raise Damaged(key, f"it has {len(value)} bytes, more than the cluster database accepts")
     if key.startswith(keys.SPEC):
-        _read_specification(wanted, key, value)
+        _read_spec(wanted, key, value)
     elif key.startswith(keys.INTENT_GROUP):
         intent = decode(value, GroupIntent, key)
         wanted.intents[key.removeprefix(keys.INTENT_GROUP)] = replace(intent, fail={}, accepted_loss=None)
@@ -234,7 +236,7 @@ def _read(wanted: BackupContents, entry: BackupEntry) -> None:
         wanted.saved[of, own] = decode(value, CheckpointState, key)
 
 
-def _read_specification(wanted: BackupContents, key: str, value: bytes) -> None:
+def _read_spec(wanted: BackupContents, key: str, value: bytes) -> None:
     if key == keys.SPEC_CLUSTER:
         wanted.cluster = decode(value, ClusterSpec, key)
     elif key == keys.SPEC_FAULT_DOMAINS:
@@ -247,13 +249,13 @@ def _read_specification(wanted: BackupContents, key: str, value: bytes) -> None:
         wanted.nodes.append(decode(value, NodeSpec, key))
     elif key.startswith(keys.SPEC_GROUP):
         group = decode(value, GroupSpec, key)
-        wanted.groups[_own(key, keys.SPEC_GROUP, group.id)] = group
+        wanted.groups[_checked_id(key, keys.SPEC_GROUP, group.id)] = group
     elif key.startswith(keys.SPEC_RESOURCE):
         resource = decode(value, ResourceSpec, key)
-        wanted.resources[_own(key, keys.SPEC_RESOURCE, resource.id)] = resource
+        wanted.resources[_checked_id(key, keys.SPEC_RESOURCE, resource.id)] = resource
     elif key.startswith(keys.SPEC_SET):
         group_set = decode(value, GroupSetSpec, key)
-        wanted.sets[_own(key, keys.SPEC_SET, group_set.id)] = group_set
+        wanted.sets[_checked_id(key, keys.SPEC_SET, group_set.id)] = group_set
     elif key.startswith(keys.SPEC_NETWORK):
         wanted.networks.append(decode(value, NetworkSpec, key))
     elif key.startswith(keys.SPEC_FENCE):
@@ -280,7 +282,7 @@ def _require(is_valid: bool, key: str, what: str) -> None:
         raise Damaged(key, f"it is not a valid record of {what}")
 
 
-def _own(key: str, prefix: str, own: str) -> str:
+def _checked_id(key: str, prefix: str, own: str) -> str:
     """Return the id of an object from its store key.
 
     Raises Damaged if the record has a different or malformed id, because ids become parts of other keys.

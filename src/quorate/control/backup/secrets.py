@@ -11,10 +11,10 @@ from quorate.control.backup.restore_selection import BackupContents
 from quorate.control.execution.secret_values import (
     H,
     describe_secret,
-    encrypt_again,
-    how_to_set,
     is_same_secret,
-    place_of,
+    reencrypt,
+    secret_binding,
+    set_secret_command,
     without_secret_values,
 )
 from quorate.core.cluster_view import ClusterView
@@ -62,7 +62,7 @@ def _saved_value(item: KeyValue, own: SecretKeys, saved: SecretKeys | None, miss
 
 def _saved(holder: H, own: SecretKeys, saved: SecretKeys | None, missing: list[str]) -> H:
     try:
-        made = encrypt_again(holder, own, saved) if saved is not None else without_secret_values(holder)
+        made = reencrypt(holder, own, saved) if saved is not None else without_secret_values(holder)
     except CannotOpen:
         made = without_secret_values(holder)
     missing += [describe_secret(made, name) for name, secret in made.secrets.items() if secret.missing]
@@ -119,7 +119,7 @@ def _restore_secret_values(
 ) -> H:
     made = {}
     for name, secret in holder.secrets.items():
-        place, now = place_of(holder, name), current.get(name)
+        place, now = secret_binding(holder, name), current.get(name)
         keys = saved if secret.key == PASS_PHRASE_KEY else own
         try:
             value = keys.open(secret, place) if keys is not None and not secret.missing else None
@@ -144,7 +144,7 @@ def _has_same_origin(current: Secret, saved: Secret) -> bool:
 
 def _not_restored(view: ClusterView, holder: H, name: str, secret: Secret, now: Secret | None) -> list[Problem]:
     """Return a warning about a secret value that was not restored, unless the same value is set now."""
-    secret_name, command = describe_secret(holder, name), how_to_set(view, holder, name)
+    secret_name, command = describe_secret(holder, name), set_secret_command(view, holder, name)
     if now is None or now.missing:
         return [warning("secret_not_restored", where=holder.name, secret=secret_name, command=command)]
     if now.set_by != secret.set_by:

@@ -12,10 +12,10 @@ from pathlib import PurePosixPath
 from typing import Final
 from urllib.parse import urlsplit
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
 from quorate.control.execution.context import Context
 from quorate.control.execution.names import name_problems, name_taken, unknown_input, unknown_name
-from quorate.control.execution.read_context import ReadContext, as_of, utc_text
+from quorate.control.execution.read_context import ReadContext, as_of, format_rfc3339
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
 from quorate.core.alerts import MAX_TRIES, including
 from quorate.core.cluster_view import ClusterView
@@ -58,7 +58,7 @@ _SERVER: Final = re.compile(r"(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]+)(:\d{1,5})?")
 
 def create_receiver(
     view: ClusterView, request: NewAlertReceiver, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Create a receiver. It gets all alerts that are raised from now on."""
     settings = {field: getattr(request, field) for field in SETTINGS}
     receiver = AlertReceiver(name=request.name, since_s=change_context.at_s, **settings)
@@ -70,7 +70,7 @@ def create_receiver(
         raise Refused(problems)
     key = _key(request.name)
     made = with_secrets(receiver, request.secrets, change_context)
-    change = Change((guard(key, None),), (put(key, made),), ChangeResult(id=request.name, name=request.name))
+    change = Transaction((guard(key, None),), (put(key, made),), ChangeResult(id=request.name, name=request.name))
     return audited(change, change_context, "create", "alert_receiver")
 
 
@@ -94,13 +94,13 @@ def receiver_problems(receiver: AlertReceiver, secrets: Collection[str]) -> list
                 found.append(error("mail_address_form", where="target", address=quoted(target)))
             if receiver.sender and not MAIL_ADDRESS.fullmatch(receiver.sender):
                 found.append(error("mail_address_form", where="sender", address=quoted(receiver.sender)))
-            if receiver.server and not (_SERVER.fullmatch(receiver.server) and _names_host(f"//{receiver.server}")):
+            if receiver.server and not (_SERVER.fullmatch(receiver.server) and _has_valid_host(f"//{receiver.server}")):
                 found.append(error("mail_server_form", where="server", server=quoted(receiver.server)))
         case "webhook":
             if "url" in secrets:
                 if target:
                     found.append(error("webhook_given_twice", where="target"))
-            elif not target.casefold().startswith(("http://", "https://")) or not _names_host(target):
+            elif not target.casefold().startswith(("http://", "https://")) or not _has_valid_host(target):
                 found.append(error("webhook_form", where="target", url=quoted(target)))
         case "command":
             if not PurePosixPath(target).is_absolute() or not target.isprintable():
@@ -125,7 +125,7 @@ def _monitor_problems(receiver: AlertReceiver) -> list[Problem]:
     return found
 
 
-def _names_host(url: str) -> bool:
+def _has_valid_host(url: str) -> bool:
     """Return True if the URL has a host, and its port, if any, is valid."""
     try:
         parts = urlsplit(url)
@@ -136,7 +136,7 @@ def _names_host(url: str) -> bool:
 
 def change_receiver(
     view: ClusterView, name: str, request: AlertReceiverChange, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Change the settings of a receiver. Stored secrets that the new settings do not use are deleted."""
     receiver = find_receiver(view, name)
     given = {field: value for field in SETTINGS if (value := getattr(request, field)) is not None}
@@ -157,15 +157,15 @@ def change_receiver(
     if changed == receiver:
         return no_change(result)
     key = _key(receiver.name)
-    change = Change((guard(key, view.alert_receivers[name.casefold()]),), (put(key, changed),), result)
+    change = Transaction((guard(key, view.alert_receivers[name.casefold()]),), (put(key, changed),), result)
     return audited(change, change_context, "set", "alert_receiver")
 
 
-def delete_receiver(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def delete_receiver(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Delete a receiver. It gets no further messages, not even when active alerts are resolved."""
     receiver = find_receiver(view, name)
     key, known = _key(receiver.name), view.alert_receivers[receiver.name.casefold()]
-    change = Change((guard(key, known),), (delete(key),), ChangeResult(id=receiver.name, name=receiver.name))
+    change = Transaction((guard(key, known),), (delete(key),), ChangeResult(id=receiver.name, name=receiver.name))
     return audited(change, change_context, "delete", "alert_receiver")
 
 
@@ -217,8 +217,8 @@ def list_alerts(context: ReadContext) -> AlertList:
 
 
 def _alert(view: ClusterView, alert: Alert, wall_s: float) -> AlertView:
-    tellers = (*including(view, alert, wall_s), alert)
-    deliveries = {name: told for one in tellers for name, told in one.deliveries.items()}
+    carriers = (*including(view, alert, wall_s), alert)
+    deliveries = {name: delivery for one in carriers for name, delivery in one.deliveries.items()}
     return AlertView(
         id=alert.id,
         kind=alert.kind,
@@ -226,18 +226,18 @@ def _alert(view: ClusterView, alert: Alert, wall_s: float) -> AlertView:
         subject=alert.subject,
         what=alert.what,
         next_step=alert.next_step,
-        began_at=utc_text(alert.began_s),
-        ended_at=utc_text(alert.ended_s) if alert.ended_s else "",
+        began_at=format_rfc3339(alert.began_s),
+        ended_at=format_rfc3339(alert.ended_s) if alert.ended_s else "",
         deliveries=tuple(_delivery(view, name, told) for name, told in sorted(deliveries.items())),
     )
 
 
-def _delivery(view: ClusterView, name: str, told: Delivery) -> AlertDelivery:
+def _delivery(view: ClusterView, name: str, delivery: Delivery) -> AlertDelivery:
     known = view.alert_receivers.get(name)
     return AlertDelivery(
         receiver=known.record.name if known is not None else name,
-        result="sent" if not told.tries else "given_up" if told.tries >= MAX_TRIES else "waiting",
-        problem=told.problem,
+        result="sent" if not delivery.tries else "given_up" if delivery.tries >= MAX_TRIES else "waiting",
+        problem=delivery.problem,
     )
 
 

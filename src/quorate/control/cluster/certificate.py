@@ -11,9 +11,9 @@ from typing import Final
 
 from quorate.certificates import Certificate, read_certificate
 from quorate.control.cluster.properties import cluster_record
-from quorate.control.cluster.replace_keys import keys_settled, newest_key_number
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
-from quorate.control.execution.read_context import ReadContext, as_of, format_utc, utc_text
+from quorate.control.cluster.replace_keys import key_rotation_outcome, newest_key_number
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
+from quorate.control.execution.read_context import ReadContext, as_of, format_rfc3339, format_utc
 from quorate.core.cluster_view import ClusterView
 from quorate.core.core_group import cluster_addresses, cluster_dns_names
 from quorate.model import keys
@@ -25,7 +25,7 @@ from quorate.model.shared_keys import certificates
 from quorate.ports.secret_keys import SecretKeys
 from quorate.schema.cluster import ClusterCertificateView, GivenCertificate
 
-RENEW_S: Final = 60 * 86_400.0
+RENEW_BEFORE_S: Final = 60 * 86_400.0
 """Seconds before expiry at which a certificate is renewed, or at which the cluster warns."""
 
 
@@ -40,7 +40,7 @@ def needs_new_certificate(view: ClusterView, now_s: float) -> bool:
     An evicted machine still knows the private key, so the key is rotated together with the shared keys.
     """
     wanted, known = certificate_names(view), view.cluster_certificate
-    if not wanted or keys_settled(view) != "done":
+    if not wanted or key_rotation_outcome(view) != "done":
         return False
     if known is None:
         return True
@@ -48,14 +48,14 @@ def needs_new_certificate(view: ClusterView, now_s: float) -> bool:
     if current.from_site:
         return False
     is_known_outside = current.keys_number < newest_key_number(view)
-    return is_known_outside or not set(wanted) <= set(current.names) or current.expires_s - now_s < RENEW_S
+    return is_known_outside or not set(wanted) <= set(current.names) or current.expires_s - now_s < RENEW_BEFORE_S
 
 
 def certificate_record(
     view: ClusterView, certificate: str, key: str, secret_keys: SecretKeys, set_by: str, *, from_site: bool
 ) -> ClusterCertificate:
     """Build the record of a certificate, with its key encrypted. Raises CannotOpen or ValueError."""
-    content = _without_issuers(certificate)
+    content = _leaf_certificate(certificate)
     return ClusterCertificate(
         certificate=certificate,
         key=secret_keys.seal(key, BINDING, set_by),
@@ -67,15 +67,15 @@ def certificate_record(
     )
 
 
-def _without_issuers(certificate: str) -> Certificate:
+def _leaf_certificate(certificate: str) -> Certificate:
     """Return the first certificate of a PEM chain. The others are its issuers."""
     own, *_ = certificates(certificate)
     return read_certificate(ssl.PEM_cert_to_DER_cert(own))
 
 
-def use_given_certificate(
+def use_custom_certificate(
     view: ClusterView, request: GivenCertificate, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Use a custom certificate at the cluster address. Raises Refused.
 
     The caller has verified that the key matches the certificate.
@@ -87,24 +87,26 @@ def use_given_certificate(
     )
     if made.expires_s <= change_context.at_s:
         raise Refused([error("site_certificate_expired", where="certificate", at=format_utc(made.expires_s))])
-    valid_from_s = _without_issuers(request.certificate).begins_at.timestamp()
+    valid_from_s = _leaf_certificate(request.certificate).begins_at.timestamp()
     if valid_from_s > change_context.at_s:
         raise Refused([error("site_certificate_too_new", where="certificate", at=format_utc(valid_from_s))])
-    change = Change(
+    change = Transaction(
         (guard(keys.CLUSTER_CERTIFICATE, known),),
         (put(keys.CLUSTER_CERTIFICATE, made),),
-        ChangeResult(id=cluster.id, name=cluster.name, warnings=tuple(_site_problems(view, made, change_context.at_s))),
+        ChangeResult(
+            id=cluster.id, name=cluster.name, warnings=tuple(_custom_problems(view, made, change_context.at_s))
+        ),
     )
     return audited(change, change_context, "set certificate", "cluster")
 
 
-def use_own_certificate(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+def reset_certificate(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Drop the custom certificate, so that the cluster issues its own again."""
     cluster, known = cluster_record(view).record, view.cluster_certificate
     done = ChangeResult(id=cluster.id, name=cluster.name)
     if known is None or not known.record.from_site:
         return no_change(replace(done, changed=False))
-    change = Change((guard(keys.CLUSTER_CERTIFICATE, known),), (delete(keys.CLUSTER_CERTIFICATE),), done)
+    change = Transaction((guard(keys.CLUSTER_CERTIFICATE, known),), (delete(keys.CLUSTER_CERTIFICATE),), done)
     return audited(change, change_context, "reset certificate", "cluster")
 
 
@@ -118,7 +120,7 @@ def show_certificate(context: ReadContext) -> ClusterCertificateView:
         as_of=as_of(context),
         names=wanted,
         certificate=known.record.certificate,
-        expires_at=utc_text(known.record.expires_s),
+        expires_at=format_rfc3339(known.record.expires_s),
         from_site=known.record.from_site,
     )
 
@@ -126,16 +128,16 @@ def show_certificate(context: ReadContext) -> ClusterCertificateView:
 def certificate_problems(view: ClusterView, now_s: float) -> list[Problem]:
     """Return the problems with a custom certificate. The cluster renews its own certificate automatically."""
     known = view.cluster_certificate
-    return _site_problems(view, known.record, now_s) if known is not None and known.record.from_site else []
+    return _custom_problems(view, known.record, now_s) if known is not None and known.record.from_site else []
 
 
-def _site_problems(view: ClusterView, current: ClusterCertificate, now_s: float) -> list[Problem]:
+def _custom_problems(view: ClusterView, current: ClusterCertificate, now_s: float) -> list[Problem]:
     found = []
     if current.keys_number < newest_key_number(view):
         found.append(warning("site_certificate_known", where="certificate"))
-    if current.expires_s - now_s < RENEW_S:
+    if current.expires_s - now_s < RENEW_BEFORE_S:
         found.append(warning("site_certificate_expires", where="certificate", at=format_utc(current.expires_s)))
-    content = _without_issuers(current.certificate)
+    content = _leaf_certificate(current.certificate)
     if missing := [name for name in certificate_names(view) if not content.is_valid_for(name)]:
         found.append(warning("site_certificate_names", where="certificate", names=", ".join(missing)))
     return found

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
 from quorate.control.execution.context import Context
 from quorate.control.execution.names import name_problems, name_taken, unknown_name
-from quorate.control.execution.read_context import as_of, utc_text
+from quorate.control.execution.read_context import as_of, format_rfc3339
 from quorate.core.checks import check_report, groups_that_need
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
@@ -29,7 +29,7 @@ def settings_of(check: CheckSpec | CheckSettings | CheckChange) -> dict[str, Any
     return {name: value for name in CheckSettings.__struct_fields__ if (value := getattr(check, name)) is not None}
 
 
-def create_check(view: ClusterView, request: NewCheck, change_context: ChangeContext) -> Change[ChangeResult]:
+def create_check(view: ClusterView, request: NewCheck, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Create a check. Every node starts running it, but it only moves groups that list it in `needs_checks`."""
     spec = CheckSpec(name=request.name, **settings_of(request))
     problems = check_problems(spec)
@@ -40,7 +40,7 @@ def create_check(view: ClusterView, request: NewCheck, change_context: ChangeCon
     if problems:
         raise Refused(problems)
     key = keys.SPEC_CHECK + spec.name.casefold()
-    change = Change((guard(key, None),), (put(key, spec),), ChangeResult(id=spec.name, name=spec.name))
+    change = Transaction((guard(key, None),), (put(key, spec),), ChangeResult(id=spec.name, name=spec.name))
     return audited(change, change_context, "create", "check")
 
 
@@ -72,7 +72,7 @@ def check_problems(spec: CheckSpec) -> list[Problem]:
 
 def change_check(
     view: ClusterView, name: str, request: CheckChange, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Change the settings of a check. Every node then discards its result, but keeps its groups."""
     spec = find_check(view, name)
     changed = replace(spec, **settings_of(request))
@@ -82,11 +82,11 @@ def change_check(
     if changed == spec:
         return no_change(result)
     key = keys.SPEC_CHECK + name.casefold()
-    change = Change((guard(key, view.checks[name.casefold()]),), (put(key, changed),), result)
+    change = Transaction((guard(key, view.checks[name.casefold()]),), (put(key, changed),), result)
     return audited(change, change_context, "set", "check")
 
 
-def delete_check(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def delete_check(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Delete a check that no group needs."""
     spec, key = find_check(view, name), keys.SPEC_CHECK + name.casefold()
     if groups := groups_that_need(view, name):
@@ -94,7 +94,7 @@ def delete_check(view: ClusterView, name: str, change_context: ChangeContext) ->
             [error("check_in_use", where="check", check=spec.name, groups=", ".join(groups), group=groups[0])]
         )
     result = ChangeResult(id=spec.name, name=spec.name)
-    change = Change((guard(key, view.checks[name.casefold()]),), (delete(key),), result)
+    change = Transaction((guard(key, view.checks[name.casefold()]),), (delete(key),), result)
     return audited(change, change_context, "delete", "check")
 
 
@@ -125,7 +125,7 @@ def _result(view: ClusterView, check: str, node: int) -> CheckOnNode:
     if known is None:
         return CheckOnNode(node=name, state="unknown")
     return CheckOnNode(
-        node=name, state=known.record.state, since=utc_text(known.record.at_s), problem=known.record.problem
+        node=name, state=known.record.state, since=format_rfc3339(known.record.at_s), problem=known.record.problem
     )
 
 

@@ -11,10 +11,10 @@ import itertools
 from collections.abc import Iterable
 from typing import Final
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
-from quorate.control.execution.combine import CombinedChange
-from quorate.control.groups.group import create_group, group_online
-from quorate.control.groups.resource import resource_fail
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
+from quorate.control.execution.combine import TransactionBuilder
+from quorate.control.groups.group import create_group, start_group
+from quorate.control.groups.resource import fail_resource
 from quorate.control.groups.resource_definition import change_resource, create_resource
 from quorate.control.groups.resource_maintenance import not_online_problems
 from quorate.core.cluster_view import ClusterView
@@ -30,16 +30,16 @@ GROUP_NAME: Final = "cluster"
 ADDRESS_NAME: Final = "cluster-address"
 
 
-def change_address(view: ClusterView, address: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def change_address(view: ClusterView, address: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Set or change the cluster address. Raises Refused.
 
     The caller adds the audit record. An empty address is refused while the cluster has one: the core group must be
     stopped and deleted like any other group.
     """
-    combined, current = CombinedChange(view), cluster_address(view)
+    combined, current = TransactionBuilder(view), cluster_address(view)
     done = ChangeResult(id=CORE_GROUP, name=address)
     if address == current:
-        return combined.change(replace(done, changed=False))
+        return combined.build(replace(done, changed=False))
     if not address:
         raise Refused([error("core_address_in_use", where="address", group=view.groups[CORE_GROUP].record.name)])
     network, problems = _network_of(view, address)
@@ -51,12 +51,12 @@ def change_address(view: ClusterView, address: str, change_context: ChangeContex
         _publish_address(combined, current, address, change_context)
         spec = combined.view.resources[CORE_ADDRESS].record
         if not not_online_problems(combined.view, spec, frozenset({"online", "starting"})):
-            restarted = resource_fail(combined.view, CORE_ADDRESS, change_context)  # clients can use the address now
+            restarted = fail_resource(combined.view, CORE_ADDRESS, change_context)  # clients can use the address now
             combined.add(restarted)
-            return combined.change(replace(done, operation=restarted.result.operation))
+            return combined.build(replace(done, operation=restarted.result.operation))
         if combined.view.intent(CORE_GROUP).persistent_state:
-            combined.add(group_online(combined.view, CORE_GROUP, change_context))
-        return combined.change(done)
+            combined.add(start_group(combined.view, CORE_GROUP, change_context))
+        return combined.build(done)
     if CORE_GROUP not in view.groups:
         group_name = _free_name(GROUP_NAME, (known.record.name for known in view.groups.values()))
         new_group = NewGroup(name=group_name, properties={"description": "the cluster's own address"})
@@ -64,23 +64,25 @@ def change_address(view: ClusterView, address: str, change_context: ChangeContex
     resource_name = _free_name(ADDRESS_NAME, (one.name for one in view.resources_of.get(CORE_GROUP, {}).values()))
     new_address = NewResource(name=resource_name, group=CORE_GROUP, type="ip_address", properties=properties)
     combined.add(create_resource(combined.view, new_address, replace(change_context, id=CORE_ADDRESS)))
-    combined.add(group_online(combined.view, CORE_GROUP, change_context))
-    return combined.change(done)
+    combined.add(start_group(combined.view, CORE_GROUP, change_context))
+    return combined.build(done)
 
 
-def publish_name(view: ClusterView, previous: str, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def update_dns_names(
+    view: ClusterView, previous: str, name: str, change_context: ChangeContext
+) -> Transaction[ChangeResult]:
     """Update the DNS names of the core group after the cluster is renamed. Raises Refused.
 
     Only names whose first label was the previous cluster name change. The transaction has no audit record.
     """
-    combined, published = CombinedChange(view), list[str]()
+    combined, published = TransactionBuilder(view), list[str]()
     for spec in _name_resources(view):
         first, dot, domain = str(spec.properties.get("name", "")).partition(".")
         if first.casefold() == previous.casefold():
             published.append(f"{name.lower()}{dot}{domain}")
             wanted = ResourceChange(properties={"name": published[-1]})
             combined.add(change_resource(combined.view, spec.id, wanted, change_context))
-    return combined.change(ChangeResult(id=CORE_GROUP, name=", ".join(published), changed=bool(published)))
+    return combined.build(ChangeResult(id=CORE_GROUP, name=", ".join(published), changed=bool(published)))
 
 
 def _name_resources(view: ClusterView) -> list[ResourceSpec]:
@@ -89,7 +91,7 @@ def _name_resources(view: ClusterView) -> list[ResourceSpec]:
     return sorted((spec for spec in members if spec.type == "network_name"), key=lambda spec: spec.id)
 
 
-def _publish_address(combined: CombinedChange, previous: str, address: str, change_context: ChangeContext) -> None:
+def _publish_address(combined: TransactionBuilder, previous: str, address: str, change_context: ChangeContext) -> None:
     """Point the core group's DNS names at the new address, if they pointed at the previous one."""
     for spec in _name_resources(combined.view):
         if spec.properties.get("address") == previous:
@@ -110,14 +112,14 @@ def _network_of(view: ClusterView, address: str) -> tuple[Network | None, list[P
     for known in view.nodes.values():
         if wanted in map(ipaddress.ip_address, known.record.addresses.values()):
             return None, [error("core_address_of_node", where="address", address=address, node=known.record.name)]
-    fitting = next((network for network in networks if wanted in network and _is_for_machines(wanted, network)), None)
+    fitting = next((network for network in networks if wanted in network and _is_host_address(wanted, network)), None)
     if fitting is None:
         names = ", ".join(map(str, networks))
         return None, [error("core_address_elsewhere", where="address", address=quoted(address), networks=names)]
     return fitting, []
 
 
-def _is_for_machines(address: ipaddress.IPv4Address | ipaddress.IPv6Address, network: Network) -> bool:
+def _is_host_address(address: ipaddress.IPv4Address | ipaddress.IPv6Address, network: Network) -> bool:
     """Return False for the address of the network itself and for its broadcast address."""
     return network.num_addresses <= 2 or address not in {network.network_address, network.broadcast_address}
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import takewhile
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
 from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import name_problems, name_taken, unknown_name
 from quorate.control.execution.read_context import ReadContext
@@ -23,7 +23,7 @@ from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error, warnin
 from quorate.model.records import guard
 from quorate.schema.fault_domains import FaultDomainChange, FaultDomainList, FaultDomainView, NewFaultDomain
 
-Places = Mapping[int, str]
+NodeDomains = Mapping[int, str]
 """The name of the innermost fault domain of each node, or "" if it is in none."""
 
 
@@ -52,7 +52,7 @@ def list_fault_domains(context: ReadContext) -> FaultDomainList:
 
 def create_fault_domain(
     view: ClusterView, request: NewFaultDomain, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Create a site, a rack or a chassis. `quorate node set` assigns nodes to it."""
     domains = fault_domains(view)
     parent = domains.get(request.parent.casefold())
@@ -70,7 +70,7 @@ def create_fault_domain(
 
 def change_fault_domain(
     view: ClusterView, name: str, request: FaultDomainChange, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Rename, move or describe a fault domain. Its contents move with it."""
     domains = fault_domains(view)
     previous = _require(domains, name)
@@ -89,7 +89,7 @@ def change_fault_domain(
     return _write(view, domains, _kept(view, domains, changed.name), places, change_context, verb, changed.name)
 
 
-def delete_fault_domain(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def delete_fault_domain(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Delete a fault domain that contains neither nodes nor other fault domains."""
     domains = fault_domains(view)
     one = _require(domains, name)
@@ -105,7 +105,7 @@ def delete_fault_domain(view: ClusterView, name: str, change_context: ChangeCont
 
 def import_fault_domains(
     view: ClusterView, request: FaultDomainList, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Replace all fault domains with those of an export. Nodes that it does not list end up in none."""
     problems: list[Problem] = []
     domains: dict[str, FaultDomain] = {}
@@ -139,7 +139,7 @@ def import_fault_domains(
     return replace(change, result=replace(change.result, warnings=tuple(_losses(view, domains, places))))
 
 
-def _losses(view: ClusterView, domains: Domains, places: Places) -> Iterator[Problem]:
+def _losses(view: ClusterView, domains: Domains, places: NodeDomains) -> Iterator[Problem]:
     """Yield warnings about the fault domains that an import deletes, and the nodes that it leaves in none."""
     previous = fault_domains(view)
     if deleted := [f"{previous[key].kind} {previous[key].name}" for key in sorted(previous.keys() - domains.keys())]:
@@ -150,7 +150,7 @@ def _losses(view: ClusterView, domains: Domains, places: Places) -> Iterator[Pro
 
 def restore_fault_domains(
     view: ClusterView, wanted: FaultDomainTree, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Revert the fault domain record to an earlier version. Nodes stay in their innermost fault domains."""
     domains = {**fault_domains(view), **wanted.domains}
     return _write(view, domains, wanted.domains, _places(view), change_context, "set", "fault domains")
@@ -170,18 +170,18 @@ def _write(
     view: ClusterView,
     domains: Domains,
     kept: Domains,
-    places: Places,
+    places: NodeDomains,
     change_context: ChangeContext,
     verb: str,
     name: str,
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Build the transaction that writes the fault domain record, and each node whose fault domains changed."""
     done = ChangeResult(id=name, name=name)
     tree = FaultDomainTree(domains=dict(sorted(kept.items())))
     writes = [put(keys.SPEC_FAULT_DOMAINS, tree)] if tree != created_domains(view) else []
     for node, place in places.items():
         known = view.nodes[node].record
-        placed = placed_in(known, containing(domains, place))
+        placed = with_fault_domains(known, containing(domains, place))
         if placed != known:
             writes.append(put(f"{keys.SPEC_NODE}{node}", placed))
     if not writes:
@@ -190,10 +190,10 @@ def _write(
         guard(keys.SPEC_FAULT_DOMAINS, view.fault_domains),
         *(guard(f"{keys.SPEC_NODE}{node}", known) for node, known in sorted(view.nodes.items())),
     )
-    return audited(Change(guards, tuple(writes), done), change_context, verb, "fault domain")
+    return audited(Transaction(guards, tuple(writes), done), change_context, verb, "fault domain")
 
 
-def placed_in(node: NodeSpec, path: Iterable[FaultDomain]) -> NodeSpec:
+def with_fault_domains(node: NodeSpec, path: Iterable[FaultDomain]) -> NodeSpec:
     """Return the node's spec with its fault domains set to `path`, outermost first."""
     path = tuple(path)
     site = next((one.name for one in path if one.kind == "site"), "")

@@ -9,7 +9,7 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
 from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import name_problems, name_taken, unknown_name
@@ -56,7 +56,7 @@ _PARAMETER: Final = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,60}")
 
 def create_device(
     view: ClusterView, request: NewFenceDevice, installed: bool, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Create a fence device. `installed` is True if the node that handles the request has the fence agent."""
     problems = device_problems(request)
     if view.find(view.fence_devices, request.name) is not None:
@@ -81,7 +81,7 @@ def create_device(
     warnings = () if installed else (warning("fence_agent_missing", where="agent", agent=request.agent),)
     key = _key(request.name)
     result = ChangeResult(id=request.name, name=request.name, warnings=warnings)
-    change = Change((guard(key, None),), (put(key, device),), result)
+    change = Transaction((guard(key, None),), (put(key, device),), result)
     return audited(
         change, change_context, "create", "fence_device", f"{request.agent} for {', '.join(sorted(request.plugs))}"
     )
@@ -111,20 +111,20 @@ def device_problems(request: NewFenceDevice | FenceDevice) -> list[Problem]:
 
 def change_device(
     view: ClusterView, name: str, request: FenceChange, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Change settings, plugs or parameters of a fence device.
 
     A parameter stays secret if it is secret already, or if its name looks like that of a secret.
     """
     device = find_device(view, name)
     given = {**request.parameters, **request.secrets}
-    hidden = {n for n in given if n in request.secrets or n in device.secrets or is_secret_name(n)}
+    secret_names = {n for n in given if n in request.secrets or n in device.secrets or is_secret_name(n)}
     values = {n: v for n, v in given.items() if v is not None}
     requested = NewFenceDevice(
         name=device.name,
         plugs=device.plugs if request.plugs is None else request.plugs,
-        parameters={n: v for n, v in values.items() if n not in hidden},
-        secrets={n: v for n, v in values.items() if n in hidden},
+        parameters={n: v for n, v in values.items() if n not in secret_names},
+        secrets={n: v for n, v in values.items() if n in secret_names},
         **{n: getattr(device if getattr(request, n) is None else request, n) for n in SETTINGS},
     )
     problems = device_problems(requested)
@@ -134,14 +134,16 @@ def change_device(
     device = replace(device, plugs=plugs, **{n: getattr(requested, n) for n in SETTINGS})
     left = {n: v for n, v in device.parameters.items() if n not in given}
     changed = with_secrets(
-        replace(device, parameters={**left, **requested.parameters}), {n: given[n] for n in hidden}, change_context
+        replace(device, parameters={**left, **requested.parameters}),
+        {n: given[n] for n in secret_names},
+        change_context,
     )
     current = view.fence_devices[name.casefold()]
     result = ChangeResult(id=device.name, name=device.name, changed=changed != current.record)
     if changed == current.record:
         return no_change(result)
     key = _key(device.name)
-    change = Change((guard(key, current),), (put(key, changed),), result)
+    change = Transaction((guard(key, current),), (put(key, changed),), result)
     return audited(change, change_context, "set", "fence_device")
 
 
@@ -151,12 +153,12 @@ def _plugs_by_number(view: ClusterView, plugs: Mapping[str, str], problems: list
     return {str(node.node): plug for node, plug in found if node is not None}
 
 
-def delete_device(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def delete_device(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Delete a fence device. A call of its fence agent that is in progress continues."""
     device = find_device(view, name)
     key = _key(device.name)
     known = view.fence_devices[device.name.casefold()]
-    change = Change((guard(key, known),), (delete(key),), ChangeResult(id=device.name, name=device.name))
+    change = Transaction((guard(key, known),), (delete(key),), ChangeResult(id=device.name, name=device.name))
     return audited(change, change_context, "delete", "fence_device")
 
 

@@ -9,9 +9,9 @@ from __future__ import annotations
 import ipaddress
 from typing import Any
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
 from quorate.control.execution.lookup import find_interface, find_network
-from quorate.control.execution.names import name_keys, name_problems, name_taken
+from quorate.control.execution.names import name_problems, name_taken, rename_index_entry
 from quorate.core.cluster_view import ClusterView
 from quorate.core.network.network_state import network_status
 from quorate.model import keys
@@ -26,7 +26,7 @@ from quorate.schema.changes import NewName, PropertyChange
 
 def change_network(
     view: ClusterView, name: str, request: PropertyChange, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Change the role, the metric or the description of a network."""
     problems: list[Problem] = []
     spec = find_network(view, name, problems)
@@ -44,7 +44,7 @@ def change_network(
     problems = _role_problems(view, spec, wanted)
     if problems:
         raise Refused(problems)
-    change = Change(
+    change = Transaction(
         guards=_all_guards(view) if wanted.role != spec.role else (_guard(view, spec),),
         writes=(put(keys.SPEC_NETWORK + spec.id, wanted),),
         result=ChangeResult(id=spec.id, name=spec.name),
@@ -54,7 +54,7 @@ def change_network(
 
 def rename_network(
     view: ClusterView, name: str, request: NewName, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Rename a network, including in the node and cluster records that refer to it."""
     problems: list[Problem] = []
     spec = find_network(view, name, problems)
@@ -66,17 +66,17 @@ def rename_network(
         raise Refused(problems)
     if request.name == spec.name:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
-    name_guards, name_writes = name_keys("network", spec.id, spec.name, request.name)
+    name_guards, name_writes = rename_index_entry("network", spec.id, spec.name, request.name)
     guards = [_guard(view, spec), *name_guards]
     writes = [put(keys.SPEC_NETWORK + spec.id, replace(spec, name=request.name)), *name_writes]
     _rename_in_nodes(view, spec.name, request.name, guards, writes)
-    change = Change(tuple(guards), tuple(writes), ChangeResult(id=spec.id, name=request.name))
+    change = Transaction(tuple(guards), tuple(writes), ChangeResult(id=spec.id, name=request.name))
     return audited(change, change_context, "rename", "network", f"it was {spec.name}")
 
 
 def change_interface(
     view: ClusterView, name: str, request: PropertyChange, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Change the description of a network interface. Nodes detect all its other properties themselves."""
     problems: list[Problem] = []
     found = find_interface(view, name, problems)
@@ -91,7 +91,7 @@ def change_interface(
     wanted = replace(network, interface_descriptions={node: text for node, text in descriptions.items() if text})
     if wanted == network:
         return no_change(ChangeResult(id=network.id, name=name, changed=False))
-    change = Change(
+    change = Transaction(
         guards=(_guard(view, network),),
         writes=(put(keys.SPEC_NETWORK + network.id, wanted),),
         result=ChangeResult(id=network.id, name=name),
@@ -103,7 +103,7 @@ def _role_problems(view: ClusterView, spec: NetworkSpec, wanted: NetworkSpec) ->
     """Return why the network cannot get the wanted role (behaviours 01 §5.1)."""
     problems: list[Problem] = []
     if wanted.role in {"none", "cluster"} and spec.role not in {"none", "cluster"}:
-        for resource in addresses_on(view, spec):
+        for resource in address_resources_on(view, spec):
             problems.append(error("network_in_use", where="properties.role", resource=resource, network=spec.name))
     if spec.carries_heartbeats and not wanted.carries_heartbeats:
         others = [k.record for k in view.networks.values() if k.record.carries_heartbeats and k.record.id != spec.id]
@@ -112,7 +112,7 @@ def _role_problems(view: ClusterView, spec: NetworkSpec, wanted: NetworkSpec) ->
     return problems
 
 
-def addresses_on(view: ClusterView, spec: NetworkSpec) -> tuple[str, ...]:
+def address_resources_on(view: ClusterView, spec: NetworkSpec) -> tuple[str, ...]:
     """Return the names of the resources that have an address in the network, or refer to the network by its name."""
     subnets = [ipaddress.ip_network(prefix) for prefix in spec.prefixes]
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from quorate.control.cluster.core_group import change_address, publish_name
+from quorate.control.cluster.core_group import change_address, update_dns_names
 from quorate.control.cluster.heartbeat_settings import takeover_warnings, timing_problems, with_settled_profile
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
-from quorate.control.execution.combine import CombinedChange
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
+from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.names import name_problems
 from quorate.control.groups.placement_warnings import cluster_placement_warnings, time_zone_problems
 from quorate.core.authority.authority_view import Versioned
@@ -31,7 +31,9 @@ def cluster_record(view: ClusterView) -> Versioned[ClusterSpec]:
     raise Refused([error("cluster_not_formed")])
 
 
-def change_cluster(view: ClusterView, request: PropertyChange, change_context: ChangeContext) -> Change[ChangeResult]:
+def change_cluster(
+    view: ClusterView, request: PropertyChange, change_context: ChangeContext
+) -> Transaction[ChangeResult]:
     """Set cluster properties, after validating that the new values are consistent."""
     known = cluster_record(view)
     values, problems = read_common(CLUSTER, request.properties, "properties")
@@ -42,7 +44,7 @@ def change_cluster(view: ClusterView, request: PropertyChange, change_context: C
     problems = timing_problems(changed) + schedule_problems(changed) + time_zone_problems(changed)
     if problems:
         raise Refused(problems)
-    combined, warnings, operation = CombinedChange(view), cluster_placement_warnings(view, changed), ""
+    combined, warnings, operation = TransactionBuilder(view), cluster_placement_warnings(view, changed), ""
     warnings += takeover_warnings(view, changed)
     if changed != known.record:
         combined.add(write_cluster(known, changed, change_context, "set"))
@@ -55,10 +57,10 @@ def change_cluster(view: ClusterView, request: PropertyChange, change_context: C
     if not combined.writes:
         return no_change(replace(done, changed=False, warnings=()))
     detail = ", ".join(f"{n}={v}" for n, v in sorted(values.items()))
-    return audited(combined.change(done), change_context, "set", "cluster", detail)
+    return audited(combined.build(done), change_context, "set", "cluster", detail)
 
 
-def resume_failover(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+def resume_failover(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Resume failover after an operator has found out why the cluster declared so many nodes down.
 
     Earlier node failures then no longer count against the expulsion limit.
@@ -74,7 +76,7 @@ def resume_failover(view: ClusterView, change_context: ChangeContext) -> Change[
     )
 
 
-def rename_cluster(view: ClusterView, request: NewName, change_context: ChangeContext) -> Change[ChangeResult]:
+def rename_cluster(view: ClusterView, request: NewName, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Rename the cluster.
 
     The DNS names of the core group are updated within a few seconds.
@@ -85,14 +87,14 @@ def rename_cluster(view: ClusterView, request: NewName, change_context: ChangeCo
         raise Refused(problems)
     if request.name == known.record.name:
         return no_change(ChangeResult(id=known.record.id, name=request.name, changed=False))
-    published = publish_name(view, known.record.name, request.name, change_context)
+    published = update_dns_names(view, known.record.name, request.name, change_context)
     names = published.result.name
     later = (warning("name_being_published", where="name", names=names),) if names else ()
-    combined = CombinedChange(view)
+    combined = TransactionBuilder(view)
     combined.add(write_cluster(known, replace(known.record, name=request.name), change_context, "rename"))
     combined.add(published)
     done = ChangeResult(id=known.record.id, name=request.name, warnings=later)
-    return audited(combined.change(done), change_context, "rename", "cluster", f"it was {known.record.name}")
+    return audited(combined.build(done), change_context, "rename", "cluster", f"it was {known.record.name}")
 
 
 def write_cluster(
@@ -102,9 +104,9 @@ def write_cluster(
     verb: str,
     detail: str = "",
     warnings: tuple[Problem, ...] = (),
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Build the transaction that writes the cluster's record, guarded against concurrent changes."""
-    change = Change(
+    change = Transaction(
         guards=(guard(keys.SPEC_CLUSTER, known),),
         writes=(put(keys.SPEC_CLUSTER, changed),),
         result=ChangeResult(id=changed.id, name=changed.name, warnings=warnings),
@@ -112,7 +114,7 @@ def write_cluster(
     return audited(change, change_context, verb, "cluster", detail)
 
 
-def upgrade_level(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+def upgrade_level(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Raise the functional level to the release that every node runs.
 
     The functional level can never be lowered again: nodes with an older release are not admitted any more.
@@ -130,7 +132,7 @@ def upgrade_level(view: ClusterView, change_context: ChangeContext) -> Change[Ch
     if not change_context.preview:
         return change
     level_warning = warning("level_would_rise", where="cluster", level=level, target=target)
-    return Change(change.guards, change.writes, replace(change.result, warnings=(level_warning,)))
+    return Transaction(change.guards, change.writes, replace(change.result, warnings=(level_warning,)))
 
 
 def _upgrade_problems(view: ClusterView, target: int) -> list[Problem]:

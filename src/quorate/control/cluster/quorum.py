@@ -9,8 +9,8 @@ import ipaddress
 import posixpath
 from typing import Final, get_args
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
-from quorate.control.execution.disk_users import disk_user_problems
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
+from quorate.control.execution.disk_users import disk_in_use_problems
 from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import unknown_input
 from quorate.core.cluster_view import ClusterView
@@ -29,7 +29,7 @@ MODELS: Final[tuple[QuorumModel, ...]] = get_args(QuorumModel)
 
 def set_quorum(
     view: ClusterView, request: QuorumRequest, storage_problems: tuple[Problem, ...], change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Write the desired quorum settings. Raises Refused with everything that prevents the change.
 
     `storage_problems` are the problems that the node handling the request found with the requested quorum storage.
@@ -43,7 +43,7 @@ def set_quorum(
     kind, path = requested_storage(request)
     problems += _storage_problems(request, previous, model, kind, path)
     if kind == "block_device" and not storage_problems:
-        problems += disk_user_problems(view, change_context.types, path, "storage")
+        problems += disk_in_use_problems(view, change_context.types, path, "storage")
     lower = previous.lower_priority_node
     if request.lower_priority_node is not None:
         node = (
@@ -68,7 +68,7 @@ def set_quorum(
     done = ChangeResult(id="quorum", name="quorum", changed=wanted != previous)
     if wanted == previous:
         return no_change(done)
-    change = Change((guard(keys.SPEC_QUORUM, view.quorum),), (put(keys.SPEC_QUORUM, wanted),), done)
+    change = Transaction((guard(keys.SPEC_QUORUM, view.quorum),), (put(keys.SPEC_QUORUM, wanted),), done)
     detail = f"{wanted.model} {wanted.kind} {wanted.path}".strip()
     return audited(change, change_context, "set", "quorum", detail)
 
@@ -111,7 +111,7 @@ def _storage_problems(
     if kind in {"s3", "azure"}:
         pass  # the node that tested the storage has also checked its address
     elif kind == "witness":
-        found += witness_form_problems(path)
+        found += witness_address_problems(path)
     elif kind and not path.startswith("/"):
         found.append(error("quorum_path_relative", where="storage", path=quoted(path)))
     if model == "disk_only" and (kind or previous.kind) == "witness":
@@ -121,7 +121,7 @@ def _storage_problems(
     return found
 
 
-def witness_form_problems(path: str) -> list[Problem]:
+def witness_address_problems(path: str) -> list[Problem]:
     """Return a problem if the address of a witness host does not have the form `address:port`."""
     host, _, port = path.rpartition(":")
     try:

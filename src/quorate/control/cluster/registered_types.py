@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
 from quorate.control.execution.names import name_taken, unknown_name
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.wait import Condition, Outcome
-from quorate.control.groups.resource_definition import specification_problems, with_type_requirements
+from quorate.control.groups.resource_definition import spec_problems, with_type_requirements
 from quorate.core.cluster_view import ClusterView
 from quorate.core.missing_types import type_report
 from quorate.model import keys
@@ -25,7 +25,7 @@ from quorate.schema.resource_types import TypeCode
 
 def register_type(
     view: ClusterView, name: str, request: TypeCode, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Register a resource type for all nodes, or replace its code."""
     record, known = RegisteredType(name=name, code=request.code), view.registered_types.get(name)
     if known is not None and known.record == record:
@@ -40,11 +40,11 @@ def register_type(
     elif isinstance(manifest := change_context.types.read_code(name, record.code), str):
         problems.append(error("type_code_unusable", where="code", type=name, reason=manifest))
     else:
-        problems += [problem for spec in _users(view, name) for problem in _misfits(view, spec, manifest)]
+        problems += [problem for spec in _users(view, name) for problem in _incompatibilities(view, spec, manifest)]
     if has_errors(problems):
         raise Refused(problems)
     key, result = keys.SPEC_TYPE + name, ChangeResult(id=name, name=name, warnings=tuple(problems))
-    change = Change((guard(key, known),), (put(key, record),), result)
+    change = Transaction((guard(key, known),), (put(key, record),), result)
     return audited(change, change_context, "register", "resource_type", f"version {record.version}")
 
 
@@ -72,11 +72,11 @@ def _registered_name(view: ClusterView, name: str) -> str | None:
     return next((known for known in view.registered_types if known.casefold() == name.casefold()), None)
 
 
-def _misfits(view: ClusterView, spec: ResourceSpec, manifest: Manifest) -> Iterator[Problem]:
+def _incompatibilities(view: ClusterView, spec: ResourceSpec, manifest: Manifest) -> Iterator[Problem]:
     """Return why an existing resource cannot use a new version of its type."""
     reasons = [
         problem.what
-        for problem in specification_problems(spec, manifest.with_secrets(spec.secrets))
+        for problem in spec_problems(spec, manifest.with_secrets(spec.secrets))
         if problem.severity is Severity.ERROR
     ]
     # Failover relies on fields stored in the spec, such as the required proof that the previous owner is off.
@@ -92,7 +92,7 @@ def _misfits(view: ClusterView, spec: ResourceSpec, manifest: Manifest) -> Itera
         )
 
 
-def unregister_type(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def unregister_type(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Remove a registered resource type that no resource uses."""
     name = _registered_name(view, name) or name
     known = view.registered_types.get(name)
@@ -106,7 +106,7 @@ def unregister_type(view: ClusterView, name: str, change_context: ChangeContext)
             [error("type_in_use", where="name", type=name, resources=names, first=view.resource_name(users[0]))]
         )
     key = keys.SPEC_TYPE + name  # `create_resource` writes this key again, so the guard also covers a new resource
-    change = Change((guard(key, known),), (delete(key),), ChangeResult(id=name, name=name))
+    change = Transaction((guard(key, known),), (delete(key),), ChangeResult(id=name, name=name))
     return audited(change, change_context, "unregister", "resource_type")
 
 
@@ -115,7 +115,7 @@ def _users(view: ClusterView, name: str) -> list[ResourceSpec]:
     return sorted(users, key=lambda spec: spec.name.casefold())
 
 
-def nodes_know_type(name: str) -> Condition:
+def until_type_distributed(name: str) -> Condition:
     """Return the condition that every node that is up has the registered version of a type, or has removed it."""
 
     def check(view: ClusterView) -> Outcome:

@@ -7,7 +7,7 @@ each node.
 from __future__ import annotations
 
 from quorate.control.cluster.properties import cluster_record
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, put
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.core.authority.lease_alone import ALONE_LEASE_S
 from quorate.core.cluster_view import ClusterView
@@ -28,19 +28,19 @@ def find_evicted_node(view: ClusterView, key: str) -> EvictedNode:
     return found
 
 
-def replace_keys(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+def replace_keys(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Start a rotation of the shared keys. It supersedes a rotation that is still in progress."""
     cluster, known = cluster_record(view).record, view.key_change
     begun = next_replacement(known.record if known is not None else None)
-    change = Change(
+    change = Transaction(
         (guard(keys.KEY_CHANGE, known),),
         (put(keys.KEY_CHANGE, begun),),
-        ChangeResult(id=cluster.id, name=cluster.name, warnings=tuple(_interruption_by_new_keys(view))),
+        ChangeResult(id=cluster.id, name=cluster.name, warnings=tuple(_restart_warnings(view))),
     )
     return audited(change, change_context, "replace keys", "cluster")
 
 
-def _interruption_by_new_keys(view: ClusterView) -> list[Problem]:
+def _restart_warnings(view: ClusterView) -> list[Problem]:
     """Return a warning if the only node that is up lacks the longer single-node lease, as in version 1.0."""
     up = list(view.authority.up())
     runs = any(known.record.owner in up for known in view.assignments.values())
@@ -49,7 +49,7 @@ def _interruption_by_new_keys(view: ClusterView) -> list[Problem]:
     return [warning("groups_restart_with_new_keys", where="cluster", node=view.nodes[up[0]].record.name)]
 
 
-def keys_replaced(view: ClusterView, done: ChangeResult) -> Condition:
+def until_keys_replaced(view: ClusterView, done: ChangeResult) -> Condition:
     """Return a condition that is met when every node that is up rejects the old shared keys."""
     del done
     begun = view.key_change.record.number if view.key_change is not None else 0
@@ -67,7 +67,7 @@ def newest_key_number(view: ClusterView) -> int:
     return view.key_change.record.number if view.key_change is not None else 1
 
 
-def keys_settled(view: ClusterView) -> Outcome:
+def key_rotation_outcome(view: ClusterView) -> Outcome:
     """Return `done` if no rotation of the shared keys is in progress, otherwise `pending`."""
     return "done" if view.key_change is None or view.key_change.record.step == "done" else "pending"
 
@@ -75,7 +75,7 @@ def keys_settled(view: ClusterView) -> Outcome:
 def key_problems(view: ClusterView) -> list[Problem]:
     """Return a warning if a rotation of the shared keys is in progress."""
     known = view.key_change
-    if known is None or keys_settled(view) == "done":
+    if known is None or key_rotation_outcome(view) == "done":
         return []
     step, node_in_turn = KEY_STEPS.index(known.record.step) + 1, known.record.node_in_turn
     if node_in_turn == QUORUM_VOTER:

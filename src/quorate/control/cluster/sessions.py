@@ -14,10 +14,10 @@ from collections.abc import Container, Mapping
 from typing import Final, get_args
 
 from quorate.control.execution.access import Caller, Role
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, put
 from quorate.control.execution.credentials import node_credential, valid_credentials
 from quorate.control.execution.names import name_problems, unknown_input, unknown_name
-from quorate.control.execution.read_context import ReadContext, utc_text
+from quorate.control.execution.read_context import ReadContext, format_rfc3339
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
@@ -28,9 +28,9 @@ from quorate.model.sessions import IDLE_S, LINK_S, SESSION_S, Password, SignedIn
 from quorate.model.users import RoleName
 from quorate.schema.users import SessionList, SessionView
 
-SHOWN_CHARACTERS: Final = 12
+SESSION_ID_LENGTH: Final = 12
 """The length of the hash prefix that is shown as a session's id."""
-EXTEND_S: Final = 300.0
+EXTEND_INTERVAL_S: Final = 300.0
 """The minimum interval between extensions of a session, because each one is a write."""
 MAX_SESSIONS: Final = 20
 """The maximum number of sessions per user. One more ends the oldest."""
@@ -38,18 +38,18 @@ MAX_DELETIONS: Final = 100
 """The maximum number of sessions, and of links, that one transaction deletes. Later ones delete the rest."""
 
 
-def hash_of(secret: str) -> str:
+def token_hash(secret: str) -> str:
     """Return the hash under which a session or link is stored. The secret is random, so it needs no salt."""
     return hashlib.sha256(secret.encode()).hexdigest()
 
 
-def _counts(record: SignedIn | SignInLink, valid: Container[str], now_s: float) -> bool:
+def _is_valid(record: SignedIn | SignInLink, valid: Container[str], now_s: float) -> bool:
     return record.until_s >= now_s and record.credential in valid
 
 
 def set_password(
     view: ClusterView, name: str, role: str, hashed: str, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Set a user's console password and role, and end all of the user's sessions.
 
     If `role` is empty, the user keeps the role of the current password, or else that of the certificates if they all
@@ -67,7 +67,7 @@ def set_password(
     key = keys.PASSWORD + name.casefold()
     chosen = next(one for one in get_args(RoleName) if one == role)
     record = Password(name=name, role=chosen, hash=hashed, set_at=change_context.at, author=change_context.author)
-    change = Change(
+    change = Transaction(
         (guard(key, current),),
         (put(key, record), *session_deletions(view, name)),
         ChangeResult(id=name.casefold(), name=name, warnings=_higher_role_warnings(view, record, change_context.at_s)),
@@ -94,7 +94,7 @@ def _role_of_certificates(view: ClusterView, name: str, now_s: float) -> str:
     return roles.pop() if len(roles) == 1 else ""
 
 
-def begin_session(view: ClusterView, session: str, record: SignedIn) -> Change[SignedIn]:
+def create_session(view: ClusterView, session: str, record: SignedIn) -> Transaction[SignedIn]:
     """Sign a user in. `session` is the hash of the session token.
 
     Raises Refused if the credential is no longer valid. The transaction also deletes some expired sessions.
@@ -102,14 +102,14 @@ def begin_session(view: ClusterView, session: str, record: SignedIn) -> Change[S
     valid = valid_credentials(view, record.began_s)
     if record.credential not in valid:
         raise Refused([error("sign_in_refused", where="password")])
-    unneeded = unneeded_sessions({own: known.record for own, known in view.sessions.items()}, record, valid)
+    unneeded = sessions_to_delete({own: known.record for own, known in view.sessions.items()}, record, valid)
     key, deletions = keys.SESSION + session, [delete(keys.SESSION + own) for own in unneeded[:MAX_DELETIONS]]
-    return Change((guard(key, None),), (put(key, record), *deletions), record)
+    return Transaction((guard(key, None),), (put(key, record), *deletions), record)
 
 
-def unneeded_sessions(current: Mapping[str, SignedIn], new: SignedIn, valid: Container[str]) -> list[str]:
+def sessions_to_delete(current: Mapping[str, SignedIn], new: SignedIn, valid: Container[str]) -> list[str]:
     """Return the sessions to delete when `new` starts: the user's oldest beyond the limit, then the invalid ones."""
-    ended = {own for own, record in current.items() if not _counts(record, valid, new.began_s)}
+    ended = {own for own, record in current.items() if not _is_valid(record, valid, new.began_s)}
     same = [own for own, record in current.items() if own not in ended and _is_of(record, new.name)]
     same.sort(key=lambda own: -current[own].began_s)
     return [*same[MAX_SESSIONS - 1 :], *sorted(ended)]
@@ -121,17 +121,17 @@ def new_session(name: str, role: RoleName, credential: str, source: str, now_s: 
     return SignedIn(name=name, role=role, began_s=now_s, until_s=now_s + lasts_s, source=source, credential=credential)
 
 
-def extended(session: SignedIn, now_s: float) -> SignedIn | None:
+def extend_session(session: SignedIn, now_s: float) -> SignedIn | None:
     """Return an administrator's session with its idle timeout renewed, or None if no extension is due."""
     until_s = min(now_s + IDLE_S, session.began_s + SESSION_S)
-    if session.role != "administrator" or until_s < session.until_s + EXTEND_S:
+    if session.role != "administrator" or until_s < session.until_s + EXTEND_INTERVAL_S:
         return None
     return replace(session, until_s=until_s)
 
 
 def create_link(
     view: ClusterView, caller: Caller, own_node: int, code: str, change_context: ChangeContext
-) -> Change[SignInLink]:
+) -> Transaction[SignInLink]:
     """Create a one-time sign-in link for the caller. `code` is the hash of the code in the link.
 
     The caller's previous links, and all expired links, are deleted.
@@ -143,44 +143,46 @@ def create_link(
     previous = [own for own, link in links.items() if link.name == caller.name]
     previous += [own for own, link in links.items() if link.name != caller.name and link.until_s < now_s]
     key, deletions = keys.SIGN_IN_LINK + code, [delete(keys.SIGN_IN_LINK + own) for own in previous[:MAX_DELETIONS]]
-    return Change((guard(key, None),), (put(key, record), *deletions), record)
+    return Transaction((guard(key, None),), (put(key, record), *deletions), record)
 
 
 def valid_link(view: ClusterView, code: str, now_s: float) -> Versioned[SignInLink]:
     """Return the valid sign-in link whose code has the hash `code`. Raises Refused if there is none."""
     known = view.sign_in_links.get(code)
-    if known is None or not _counts(known.record, valid_credentials(view, now_s), now_s):
+    if known is None or not _is_valid(known.record, valid_credentials(view, now_s), now_s):
         raise Refused([error("link_used_up", where="code")])
     return known
 
 
 def redeem_link(
     view: ClusterView, code: str, session: str, source: str, change_context: ChangeContext
-) -> Change[SignedIn]:
+) -> Transaction[SignedIn]:
     """Sign in the owner of a link, and delete the link. Raises Refused."""
     known = valid_link(view, code, change_context.at_s)
     link, key = known.record, keys.SIGN_IN_LINK + code
-    begun = begin_session(
+    begun = create_session(
         view, session, new_session(link.name, link.role, link.credential, source, change_context.at_s)
     )
-    return Change((*begun.guards, guard(key, known)), (*begun.writes, delete(key)), begun.result)
+    return Transaction((*begun.guards, guard(key, known)), (*begun.writes, delete(key)), begun.result)
 
 
 def caller_of_session(view: ClusterView, known: SignedIn | None, now_s: float) -> Caller | None:
     """Return the user of a session, or None if the session is missing or no longer valid."""
-    if known is None or not _counts(known, valid_credentials(view, now_s), now_s):
+    if known is None or not _is_valid(known, valid_credentials(view, now_s), now_s):
         return None
     return Caller(known.name, Role[known.role.upper()], credential=known.credential)
 
 
-def end_session(view: ClusterView, own: str, change_context: ChangeContext) -> Change[ChangeResult]:
-    """End a session. `own` is its id, which is a prefix of its hash."""
-    found = {key: known for key, known in view.sessions.items() if own and key.startswith(own)}
+def end_session(view: ClusterView, session_id: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
+    """End a session. `session_id` is its id, which is a prefix of its hash."""
+    found = {key: known for key, known in view.sessions.items() if session_id and key.startswith(session_id)}
     if len(found) != 1:
-        raise Refused([unknown_name("session", own, [key[:SHOWN_CHARACTERS] for key in view.sessions], "session")])
+        raise Refused(
+            [unknown_name("session", session_id, [key[:SESSION_ID_LENGTH] for key in view.sessions], "session")]
+        )
     ((key, known),) = found.items()
-    done = ChangeResult(id=key[:SHOWN_CHARACTERS], name=known.record.name)
-    change = Change((guard(keys.SESSION + key, known),), (delete(keys.SESSION + key),), done)
+    done = ChangeResult(id=key[:SESSION_ID_LENGTH], name=known.record.name)
+    change = Transaction((guard(keys.SESSION + key, known),), (delete(keys.SESSION + key),), done)
     return audited(change, change_context, "end session", "user")
 
 
@@ -194,15 +196,15 @@ def list_sessions(context: ReadContext) -> SessionList:
     return SessionList(
         sessions=tuple(
             SessionView(
-                id=own[:SHOWN_CHARACTERS],
+                id=own[:SESSION_ID_LENGTH],
                 name=one.record.name,
                 role=one.record.role,
                 source=one.record.source,
-                began_at=utc_text(one.record.began_s),
-                ends_at=utc_text(one.record.until_s),
+                began_at=format_rfc3339(one.record.began_s),
+                ends_at=format_rfc3339(one.record.until_s),
             )
             for own, one in known
-            if _counts(one.record, valid, now_s)
+            if _is_valid(one.record, valid, now_s)
         )
     )
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.blocked_units import blocked_unit_warnings
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
 from quorate.control.execution.wait import Condition
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
@@ -22,18 +22,20 @@ from quorate.model.shown_text import counted
 from quorate.schema.cluster import DestroyRequest
 
 
-def stop_cluster(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+def stop_cluster(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Stop every node that is up. Groups that should be online come online again when the cluster starts."""
     cluster = cluster_record(view).record
     guards, writes = _stopping(view, change_context.at_s)
     done = ChangeResult(id=cluster.id, name=cluster.name, operation=change_context.id)
     if not writes:
         return no_change(replace(done, changed=False, operation=""))
-    change = Change(tuple(guards), tuple(writes), done)
+    change = Transaction(tuple(guards), tuple(writes), done)
     return audited(change, change_context, "stop", "cluster")
 
 
-def destroy_cluster(view: ClusterView, request: DestroyRequest, change_context: ChangeContext) -> Change[ChangeResult]:
+def destroy_cluster(
+    view: ClusterView, request: DestroyRequest, change_context: ChangeContext
+) -> Transaction[ChangeResult]:
     """Stop every node and destroy the cluster.
 
     The nodes archive their files. After that, their machines belong to no cluster.
@@ -63,7 +65,7 @@ def destroy_cluster(view: ClusterView, request: DestroyRequest, change_context: 
             id=change_context.id, author=change_context.author, reason=change_context.reason, at=change_context.at
         ),
     )
-    change = Change(
+    change = Transaction(
         guards=(guard(keys.SPEC_CLUSTER, known), *guards),
         writes=(put(keys.SPEC_CLUSTER, destroyed), *writes),
         result=ChangeResult(
@@ -76,13 +78,13 @@ def destroy_cluster(view: ClusterView, request: DestroyRequest, change_context: 
     return audited(change, change_context, "destroy", "cluster")
 
 
-def all_nodes_left(view: ClusterView, done: ChangeResult) -> Condition:
+def until_all_nodes_left(view: ClusterView, done: ChangeResult) -> Condition:
     """Return a condition that is met when every node has left, so that nothing of the cluster runs anywhere."""
     del view, done
     return lambda view: "pending" if view.authority.up() else "done"
 
 
-def still_up(view: ClusterView) -> tuple[Problem, ...]:
+def still_up_warnings(view: ClusterView) -> tuple[Problem, ...]:
     """Return a warning for each node that has not left the cluster yet."""
     names = [node_name(view, node) for node in sorted(view.authority.up())]
     return tuple(warning("node_still_up", where=f"node.{name}", node=name) for name in names)

@@ -12,9 +12,9 @@ from typing import Final, get_args
 from quorate.control.cluster.sessions import session_deletions
 from quorate.control.execution.access import Caller
 from quorate.control.execution.change import (
-    Change,
     ChangeContext,
     ChangeResult,
+    Transaction,
     audited,
     delete,
     no_change,
@@ -22,7 +22,7 @@ from quorate.control.execution.change import (
     with_audit_record,
 )
 from quorate.control.execution.names import name_problems, unknown_input, unknown_name
-from quorate.control.execution.read_context import ReadContext, api_addresses, format_utc, utc_text
+from quorate.control.execution.read_context import ReadContext, api_addresses, format_rfc3339, format_utc
 from quorate.core.cluster_view import ClusterView
 from quorate.core.core_group import cluster_addresses
 from quorate.model import keys
@@ -42,7 +42,7 @@ MAX_CERTIFICATES: Final = 100
 
 def issue_certificate(
     view: ClusterView, request: UserCertificateRequest, key_hash: str | None, change_context: ChangeContext
-) -> Change[UserCertificate]:
+) -> Transaction[UserCertificate]:
     """Record a new client certificate that gives a user access to the API.
 
     `key_hash` is the hash of the public key in the CSR, or None if the CSR cannot be parsed. If the user already has
@@ -70,13 +70,15 @@ def issue_certificate(
     record = UserCertificate(
         name=request.name,
         role=_role(request.role),
-        issued_at=utc_text(change_context.at_s),
+        issued_at=format_rfc3339(change_context.at_s),
         expires_s=int(change_context.at_s) + request.days * DAY_S,
         days=request.days,
         author=change_context.author,
     )
     key = keys.USER + key_hash
-    change = Change((guard(key, None),), (put(key, record), *(delete(keys.USER + own) for own in replaced)), record)
+    change = Transaction(
+        (guard(key, None),), (put(key, record), *(delete(keys.USER + own) for own in replaced)), record
+    )
     return with_audit_record(
         change,
         change_context,
@@ -90,7 +92,7 @@ def issue_certificate(
 
 def renew_certificate(
     view: ClusterView, caller: Caller, key_hash: str | None, change_context: ChangeContext
-) -> Change[UserCertificate]:
+) -> Transaction[UserCertificate]:
     """Renew the caller's certificate for its original validity period.
 
     A certificate can be renewed only once a day. Otherwise repeated renewals could push the oldest changes out of the
@@ -108,30 +110,30 @@ def renew_certificate(
     if renewed.expires_s < known.record.expires_s + DAY_S:
         return no_change(known.record)
     key = keys.USER + key_hash
-    change = Change((guard(key, known),), (put(key, renewed),), renewed)
+    change = Transaction((guard(key, known),), (put(key, renewed),), renewed)
     return with_audit_record(
         change, change_context, verb="renew", kind="user", object_id=key_hash, object_name=renewed.name
     )
 
 
-def revoke_user(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def revoke_user(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Revoke all certificates of a user, delete the password, and end all console sessions.
 
     The user loses access immediately, even on open connections. Sessions and join tokens become invalid with their
     credential, even those that this transaction does not delete.
 
     The transaction has no guards, because the user could make them fail indefinitely. So it can miss a certificate that
-    is issued concurrently: `revoke_rest` must follow.
+    is issued concurrently: `revoke_remaining` must follow.
     """
-    people = _access_records(view)
-    found = {key: record for key, record in people.items() if record.name.casefold() == name.casefold()}
+    records = _access_records(view)
+    found = {key: record for key, record in records.items() if record.name.casefold() == name.casefold()}
     if not found:
-        raise Refused([unknown_name("user", name, {record.name for record in people.values()}, "user")])
+        raise Refused([unknown_name("user", name, {record.name for record in records.values()}, "user")])
     shown = next(iter(found.values())).name
-    has_given = any(record.author.casefold() == name.casefold() for key, record in people.items() if key not in found)
+    has_given = any(record.author.casefold() == name.casefold() for key, record in records.items() if key not in found)
     could_give = has_given or any(record.role == "administrator" for record in found.values())
     warnings = (warning("given_access_remains", where=f"user.{shown}", user=shown),) if could_give else ()
-    change = Change(
+    change = Transaction(
         (),
         (*map(delete, sorted({*found, keys.PASSWORD + name.casefold()})), *session_deletions(view, name)),
         ChangeResult(id=next(iter(found)).partition("/")[2], name=shown, warnings=warnings),
@@ -141,7 +143,7 @@ def revoke_user(view: ClusterView, name: str, change_context: ChangeContext) -> 
     return audited(change, change_context, "revoke", "user", " and ".join(parts) if len(found) > 1 else "")
 
 
-def revoke_rest(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def revoke_remaining(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Revoke any access that a user gained during `revoke_user`. Change nothing if there is none."""
     if any(record.name.casefold() == name.casefold() for record in _access_records(view).values()):
         return revoke_user(view, name, change_context)
@@ -163,7 +165,7 @@ def list_users(context: ReadContext) -> UserList:
             name=known.record.name,
             role=known.record.role,
             issued_at=known.record.issued_at,
-            expires_at=utc_text(known.record.expires_s),
+            expires_at=format_rfc3339(known.record.expires_s),
             author=known.record.author,
         )
         for known in context.view.users.values()
@@ -213,7 +215,7 @@ def _warned_s(record: UserCertificate) -> float:
     return min(WARN_DAYS, record.days / 4) * DAY_S
 
 
-def servers(view: ClusterView) -> tuple[str, ...]:
+def server_key_hashes(view: ClusterView) -> tuple[str, ...]:
     """Return the SHA-256 hashes of the public keys of all nodes and of the cluster address."""
     shared = (view.cluster_certificate.record.public_key,) if view.cluster_certificate is not None else ()
     return (*sorted(known.record.public_key for known in view.nodes.values()), *shared)

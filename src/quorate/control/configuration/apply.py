@@ -24,12 +24,12 @@ from quorate.control.configuration.groups import (
 )
 from quorate.control.configuration.present import desired_state
 from quorate.control.configuration.resources import change_resources
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, with_audit_record
-from quorate.control.execution.combine import CombinedChange
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit_record
+from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.names import ambiguous_name, name_taken
 from quorate.control.execution.node_values import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.control.execution.specifications import cached_plain_spec, cached_spec, class_of, object_change
+from quorate.control.execution.specifications import cached_plain_spec, cached_spec, object_change, spec_class_of
 from quorate.control.groups.resource_definition import validate_with_type
 from quorate.control.nodes import properties as node_properties
 from quorate.core.cluster_view import ClusterView
@@ -42,11 +42,13 @@ from quorate.model.resources.names import full_name
 from quorate.schema.changes import PropertyChange
 from quorate.schema.configuration import Configuration
 
-MAX_DETAILS: Final = 50
+MAX_AUDIT_OBJECTS: Final = 50
 """The maximum number of objects listed in the detail of an audit record."""
 
 
-def apply_configuration(view: ClusterView, given: FileInput, change_context: ChangeContext) -> Change[ChangeResult]:
+def apply_configuration(
+    view: ClusterView, given: FileInput, change_context: ChangeContext
+) -> Transaction[ChangeResult]:
     """Build the transaction that makes the cluster match the file.
 
     Raises Refused with the problems of all objects. Each problem's `where` is the path of the value in the file.
@@ -58,23 +60,23 @@ def apply_configuration(view: ClusterView, given: FileInput, change_context: Cha
     found, warnings = _changed_objects(view, combined), tuple(dict.fromkeys(commands.warnings))
     done = ChangeResult(id=spec.id, name=spec.name, changed=bool(combined.writes), warnings=warnings, objects=found)
     if not combined.writes:
-        return Change((), (), done)
+        return Transaction((), (), done)
     return with_audit_record(
-        _guarded(view, combined.change(done)),
+        _guarded(view, combined.build(done)),
         change_context,
         verb="apply",
         kind="configuration",
         object_id=spec.id,
         object_name=given.wanted.managed_by or spec.name,
-        detail=", ".join(f"{one.action} {one.kind} {one.name}" for one in found[:MAX_DETAILS]),
+        detail=", ".join(f"{one.action} {one.kind} {one.name}" for one in found[:MAX_AUDIT_OBJECTS]),
         objects=tuple(one.name for one in found),
     )
 
 
-def _guarded(view: ClusterView, change: Change[ChangeResult]) -> Change[ChangeResult]:
+def _guarded(view: ClusterView, change: Transaction[ChangeResult]) -> Transaction[ChangeResult]:
     """Add a guard on every spec that the transaction writes, because it may be committed later."""
     known = {each.key for each in change.guards}
-    found = {write.key for write in change.writes if class_of(write.key) is not None} - known
+    found = {write.key for write in change.writes if spec_class_of(write.key) is not None} - known
     return replace(change, guards=(*change.guards, *(guard(key, cached_spec(view, key)) for key in sorted(found))))
 
 
@@ -175,11 +177,11 @@ def _change_settings(commands: FileCommands) -> None:
         commands.run(f"networks.{name}", networks.change_network, name, PropertyChange(properties=settings))
 
 
-def _changed_objects(view: ClusterView, combined: CombinedChange) -> tuple[ObjectChange, ...]:
+def _changed_objects(view: ClusterView, combined: TransactionBuilder) -> tuple[ObjectChange, ...]:
     found = list[ObjectChange]()
     for key in combined.writes:
         before, after = cached_plain_spec(view, key), cached_plain_spec(combined.view, key)
-        change = object_change(combined.view, key, before, after) if class_of(key) is not None else None
+        change = object_change(combined.view, key, before, after) if spec_class_of(key) is not None else None
         if change is not None:
             found.append(_short(change, after or {}))
     for key in combined.writes:

@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final
 from uuid import UUID, uuid5
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
-from quorate.control.execution.combine import CombinedChange
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
+from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.secret_values import add_missing_secret_names
 from quorate.control.execution.specifications import cached_spec
 from quorate.control.groups.second_copy import RunningOn
@@ -30,7 +30,7 @@ from quorate.model.secret import Secret
 from quorate.schema.configuration import Configuration, Settings
 
 Spec = GroupSpec | ResourceSpec | GroupSetSpec | FenceDevice | AlertReceiver | CheckSpec
-MARK: Final = "managed_by"
+MANAGED_BY: Final = "managed_by"
 """The name of the label that says which configuration file manages an object."""
 IGNORE_AGENT: Final = "--ignore-agent"
 """The only override option of other commands that `quorate apply` also has."""
@@ -56,7 +56,7 @@ class FileCommands:
     """Runs the commands for a configuration file, and collects their writes, problems and warnings."""
 
     def __init__(self, view: ClusterView, given: FileInput, change_context: ChangeContext) -> None:
-        self.combined = CombinedChange(view)
+        self.combined = TransactionBuilder(view)
         self.given = given
         self.types = change_context.types
         self.problems: list[Problem] = []
@@ -71,7 +71,7 @@ class FileCommands:
         """Return the cluster as it will be after the commands that have run."""
         return self.combined.view
 
-    def run(self, path: str, command: Callable[..., Change[ChangeResult]], *given: object, part: str = "") -> bool:
+    def run(self, path: str, command: Callable[..., Transaction[ChangeResult]], *given: object, part: str = "") -> bool:
         """Run a command for the object at this path of the file. Return False if the command was refused.
 
         `part` distinguishes several new objects at one path, because each needs its own id.
@@ -80,21 +80,21 @@ class FileCommands:
         try:
             change = command(self.view, *given, replace(self._change_context, id=own))
         except Refused as refused:
-            self.problems += [_placed(path, one) for one in refused.problems if not self._is_consequence(one)]
+            self.problems += [_with_file_path(path, one) for one in refused.problems if not self._is_consequence(one)]
             return False
         if change.writes:
             self.combined.add(change)
-        self.warnings += [_placed(path, one) for one in change.result.warnings]
+        self.warnings += [_with_file_path(path, one) for one in change.result.warnings]
         return True
 
-    def create(self, name: str, path: str, command: Callable[..., Change[ChangeResult]], *given: object) -> bool:
+    def create(self, name: str, path: str, command: Callable[..., Transaction[ChangeResult]], *given: object) -> bool:
         """Run a command that creates an object. If it is refused, suppress later "unknown name" errors for it."""
         if self.run(path, command, *given):
             return True
         self._failed.add(name)
         return False
 
-    def run_in_possible_order(self, changes: Iterable[Callable[[], None]]) -> None:
+    def run_avoiding_cycles(self, changes: Iterable[Callable[[], None]]) -> None:
         """Apply dependency changes. One that would create a cycle is retried after the others."""
         waiting = list(changes)
         while waiting:
@@ -114,23 +114,23 @@ class FileCommands:
     def _is_consequence(self, problem: Problem) -> bool:
         return problem.code == "name_unknown" and any(quoted(name) in problem.what for name in self._failed)
 
-    def marked(self, path: str, kind: str, settings: Settings, current: Spec | None) -> Settings:
+    def with_managed_by(self, path: str, kind: str, settings: Settings, current: Spec | None) -> Settings:
         """Return the settings of an object with its `managed_by` label.
 
         If another file manages the object, add a problem but keep that label, so that further problems are found.
         """
-        mark = str(settings.get(MARK) or self.given.wanted.managed_by)
-        if current is not None and current.managed_by not in {"", mark}:
-            mark = current.managed_by
-            self.problems.append(error("managed_by_other", where=path, kind=kind, name=current.name, mark=mark))
-        return {**{n: v for n, v in settings.items() if n != MARK}, **({MARK: mark} if mark else {})}
+        label = str(settings.get(MANAGED_BY) or self.given.wanted.managed_by)
+        if current is not None and current.managed_by not in {"", label}:
+            label = current.managed_by
+            self.problems.append(error("managed_by_other", where=path, kind=kind, name=current.name, mark=label))
+        return {**{n: v for n, v in settings.items() if n != MANAGED_BY}, **({MANAGED_BY: label} if label else {})}
 
-    def given_secrets(self, name: str, listed: Iterable[str]) -> dict[str, str]:
+    def supplied_secrets(self, name: str, listed: Iterable[str]) -> dict[str, str]:
         """Return the supplied values of the secrets that an object lists in the file. Each is one line."""
         given = self.given.secrets.get(name, {})
         return {own: given[own][0] for own in listed if own in given}
 
-    def name_missing_secrets(self, path: str, key: str, names: Iterable[str]) -> None:
+    def add_secret_placeholders(self, path: str, key: str, names: Iterable[str]) -> None:
         """Add placeholders for secrets whose values have not been supplied. The warnings say how to set them."""
         known = cached_spec(self.view, key)
         missing = {name: Secret() for name in names if known is not None and name not in known.record.secrets}
@@ -138,13 +138,13 @@ class FileCommands:
             self.run(path, lambda view, _: add_missing_secret_names(view, known, key, missing))
 
 
-def complete(kind: PropertyClass, settings: Settings) -> Settings:
+def with_resets(kind: PropertyClass, settings: Settings) -> Settings:
     """Return the settings with None for every missing property, which resets it to its default."""
     given = {found.name for name in settings if (found := find_common(kind.settable, name)) is not None}
     return {d.name: None for d in kind.settable if d.name not in given} | settings
 
 
-def _placed(path: str, problem: Problem) -> Problem:
+def _with_file_path(path: str, problem: Problem) -> Problem:
     """Return a problem with its path in the file."""
     where = problem.where.removeprefix("common.")
     if ".resources." not in path:

@@ -9,7 +9,7 @@ from quorate.control.cluster import alert_receivers as alerts
 from quorate.control.cluster import checks
 from quorate.control.cluster import fence_devices as fencing
 from quorate.control.configuration.commands import FileCommands, Spec
-from quorate.control.execution.change import Change, ChangeResult
+from quorate.control.execution.change import ChangeResult, Transaction
 from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets, resource
 from quorate.model import keys
@@ -67,7 +67,7 @@ def _delete(
     commands: FileCommands,
     path: str,
     key: str,
-    command: Callable[..., Change[ChangeResult]],
+    command: Callable[..., Transaction[ChangeResult]],
     own: str,
 ) -> None:
     if not commands.run(path, command, own):

@@ -7,7 +7,7 @@ from functools import partial
 from quorate.control.cluster import alert_receivers as alerts
 from quorate.control.cluster import checks
 from quorate.control.cluster import fence_devices as fencing
-from quorate.control.configuration.commands import MARK, FileCommands, complete
+from quorate.control.configuration.commands import MANAGED_BY, FileCommands, with_resets
 from quorate.control.configuration.present import desired_state, fence_entry, group_entry, receiver_entry, set_entry
 from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets
@@ -27,8 +27,10 @@ def change_checks(commands: FileCommands) -> None:
     """Create or update the checks of the file."""
     for name, entry in commands.given.wanted.checks.items():
         known, path = commands.view.checks.get(name.casefold()), f"checks.{name}"
-        mark = commands.marked(path, "check", {MARK: entry.managed_by}, known.record if known is not None else None)
-        settings = checks.settings_of(entry) | {MARK: mark.get(MARK, "")}
+        label = commands.with_managed_by(
+            path, "check", {MANAGED_BY: entry.managed_by}, known.record if known is not None else None
+        )
+        settings = checks.settings_of(entry) | {MANAGED_BY: label.get(MANAGED_BY, "")}
         if known is None:
             commands.create(name, path, checks.create_check, NewCheck(name=name, **settings))
         else:
@@ -40,17 +42,17 @@ def change_groups(commands: FileCommands) -> None:
     for name, entry in commands.given.wanted.groups.items():
         view, path = commands.view, f"groups.{name}"
         spec = view.find(view.groups, name)
-        settings = commands.marked(path, "group", entry.settings, spec)
+        settings = commands.with_managed_by(path, "group", entry.settings, spec)
         if spec is None:
             commands.create(name, path, groups.create_group, NewGroup(name=name, properties=settings))
         elif group_entry(view, spec).settings != settings:
-            commands.run(path, groups.change_group, spec.id, PropertyChange(properties=complete(GROUP, settings)))
+            commands.run(path, groups.change_group, spec.id, PropertyChange(properties=with_resets(GROUP, settings)))
 
 
 def change_group_dependencies(commands: FileCommands) -> None:
     """Set the dependencies of each group of the file."""
     wanted = commands.given.wanted.groups.items()
-    commands.run_in_possible_order(partial(_change_dependency, commands, name, entry) for name, entry in wanted)
+    commands.run_avoiding_cycles(partial(_change_dependency, commands, name, entry) for name, entry in wanted)
 
 
 def _change_dependency(commands: FileCommands, name: str, entry: GroupEntry) -> None:
@@ -66,7 +68,7 @@ def change_group_states(commands: FileCommands) -> None:
     for name, entry in commands.given.wanted.groups.items():
         spec = commands.view.find(commands.view.groups, name)
         if spec is not None and entry.state not in {None, desired_state(commands.view, spec.id)}:
-            command = groups.group_online if entry.state == "online" else groups.group_offline
+            command = groups.start_group if entry.state == "online" else groups.stop_group
             commands.run(f"groups.{name}.state", command, spec.id)
 
 
@@ -83,20 +85,20 @@ def change_group_sets(commands: FileCommands) -> None:
     for name, entry in wanted.items():
         view, path = commands.view, f"group_sets.{name}"
         spec = view.find(view.sets, name)
-        settings = commands.marked(path, "group set", entry.settings, spec)
+        settings = commands.with_managed_by(path, "group set", entry.settings, spec)
         if spec is None or set_entry(view, spec) == replace(entry, settings=settings):
             continue
-        change = PropertyChange(properties=complete(SET, settings))
+        change = PropertyChange(properties=with_resets(SET, settings))
         commands.run(path, group_sets.change_set_properties, spec.id, change)
         request = GroupSetRequest(groups=entry.groups, depends_on=entry.depends_on)
         commands.run(path, group_sets.change_set, spec.id, request)
 
 
 def _release_groups(commands: FileCommands, wanted: dict[str, GroupSetEntry]) -> None:
-    mark = commands.given.wanted.managed_by
+    label = commands.given.wanted.managed_by
     for spec in [known.record for known in commands.view.sets.values()]:
         entry = wanted.get(spec.name.casefold())
-        if entry is None and (not mark or spec.managed_by != mark):
+        if entry is None and (not label or spec.managed_by != label):
             continue  # this file does not manage the set
         current = set_entry(commands.view, spec).groups
         listed = set(map(str.casefold, entry.groups)) if entry is not None else set()
@@ -114,22 +116,22 @@ def change_fence_devices(commands: FileCommands) -> None:
 def _fence_device(commands: FileCommands, name: str, entry: FenceDeviceEntry) -> None:
     known, path = commands.view.fence_devices.get(name.casefold()), f"fence_devices.{name}"
     current = known.record if known is not None else None
-    mark = commands.marked(path, "fence device", {MARK: entry.managed_by}, current)
-    secrets = commands.given_secrets(name, entry.secrets)
-    settings = {own: getattr(entry, own) for own in fencing.SETTINGS} | {MARK: mark.get(MARK, "")}
+    label = commands.with_managed_by(path, "fence device", {MANAGED_BY: entry.managed_by}, current)
+    secrets = commands.supplied_secrets(name, entry.secrets)
+    settings = {own: getattr(entry, own) for own in fencing.SETTINGS} | {MANAGED_BY: label.get(MANAGED_BY, "")}
     if current is None:
         new = NewFenceDevice(name=name, plugs=entry.plugs, parameters=entry.parameters, secrets=secrets, **settings)
         installed = entry.agent not in commands.given.absent_agents
         if not commands.create(name, path, fencing.create_device, new, installed):
             return
     else:
-        wanted = replace(entry, secrets=tuple(sorted(entry.secrets)), managed_by=settings[MARK])
+        wanted = replace(entry, secrets=tuple(sorted(entry.secrets)), managed_by=settings[MANAGED_BY])
         if secrets or fence_entry(commands.view, current) != wanted:
             unlisted = dict.fromkeys(current.secrets.keys() - set(entry.secrets))
             parameters = dict.fromkeys(current.parameters) | unlisted | entry.parameters
             change = FenceChange(parameters=parameters, secrets={**secrets}, plugs=entry.plugs, **settings)
             commands.run(path, fencing.change_device, name, change)
-    commands.name_missing_secrets(path, keys.SPEC_FENCE + name.casefold(), entry.secrets)
+    commands.add_secret_placeholders(path, keys.SPEC_FENCE + name.casefold(), entry.secrets)
 
 
 def change_alert_receivers(commands: FileCommands) -> None:
@@ -141,17 +143,17 @@ def change_alert_receivers(commands: FileCommands) -> None:
 def _alert_receiver(commands: FileCommands, name: str, entry: AlertReceiverEntry) -> None:
     known, path = commands.view.alert_receivers.get(name.casefold()), f"alert_receivers.{name}"
     current = known.record if known is not None else None
-    mark = commands.marked(path, "alert receiver", {MARK: entry.managed_by}, current)
-    secrets = commands.given_secrets(name, entry.secrets)
-    settings = {own: getattr(entry, own) for own in alerts.SETTINGS} | {MARK: mark.get(MARK, "")}
+    label = commands.with_managed_by(path, "alert receiver", {MANAGED_BY: entry.managed_by}, current)
+    secrets = commands.supplied_secrets(name, entry.secrets)
+    settings = {own: getattr(entry, own) for own in alerts.SETTINGS} | {MANAGED_BY: label.get(MANAGED_BY, "")}
     if current is None:
         new = NewAlertReceiver(name=name, secrets=secrets, **settings)
         if not commands.create(name, path, alerts.create_receiver, new):
             return
     else:
-        wanted = replace(entry, secrets=tuple(sorted(entry.secrets)), managed_by=settings[MARK])
+        wanted = replace(entry, secrets=tuple(sorted(entry.secrets)), managed_by=settings[MANAGED_BY])
         if secrets or receiver_entry(current) != wanted:
             unlisted = dict.fromkeys(current.secrets.keys() - set(entry.secrets))
             change = AlertReceiverChange(secrets={**unlisted, **secrets}, **settings)
             commands.run(path, alerts.change_receiver, name, change)
-    commands.name_missing_secrets(path, keys.SPEC_ALERT + name.casefold(), entry.secrets)
+    commands.add_secret_placeholders(path, keys.SPEC_ALERT + name.casefold(), entry.secrets)

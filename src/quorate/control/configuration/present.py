@@ -12,7 +12,7 @@ from quorate.control.cluster import alert_receivers
 from quorate.control.cluster.checks import settings_of
 from quorate.control.execution.node_values import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.control.execution.secret_values import Holder, how_to_set
+from quorate.control.execution.secret_values import SecretHolder, set_secret_command
 from quorate.control.groups.group_sets import provider_name
 from quorate.control.groups.resource_definition import type_defaults
 from quorate.core.authority.authority_view import Versioned
@@ -58,54 +58,56 @@ E = TypeVar("E", GroupEntry, ResourceEntry, GroupSetEntry)
 
 
 def current_configuration(
-    view: ClusterView, types: TypeCatalogue, mark: str | None = None, *, states: bool = False
+    view: ClusterView, types: TypeCatalogue, label: str | None = None, *, states: bool = False
 ) -> Configuration:
     """Return the configuration of the cluster.
 
-    With `mark`, return only the objects with this `managed_by` label. With `states`, include the desired states of the
+    With `label`, return only the objects with this `managed_by` label. With `states`, include the desired states of the
     groups.
     """
     groups = {
         spec.name: replace(
-            _group_with_resources(view, types, spec, mark), state=desired_state(view, spec.id) if states else None
+            _group_with_resources(view, types, spec, label), state=desired_state(view, spec.id) if states else None
         )
         for spec in _sorted(view.stored_groups.values())
-        if mark is None or spec.managed_by == mark
+        if label is None or spec.managed_by == label
     }
     sets = {
         spec.name: set_entry(view, spec)
         for spec in _sorted(view.sets.values())
-        if mark is None or spec.managed_by == mark
+        if label is None or spec.managed_by == label
     }
     devices = {
         spec.name: fence_entry(view, spec)
         for spec in _sorted(view.fence_devices.values())
-        if mark is None or spec.managed_by == mark
+        if label is None or spec.managed_by == label
     }
     receivers = {
         spec.name: receiver_entry(spec)
         for spec in _sorted(view.alert_receivers.values())
-        if mark is None or spec.managed_by == mark
+        if label is None or spec.managed_by == label
     }
     checks = {
         spec.name: CheckSettings(**settings_of(spec))
         for spec in _sorted(view.checks.values())
-        if mark is None or spec.managed_by == mark
+        if label is None or spec.managed_by == label
     }
     made = Configuration(
         checks=checks, groups=groups, group_sets=sets, fence_devices=devices, alert_receivers=receivers
     )
-    return _with_common_mark(made, mark) if mark is not None else _with_common_mark(_with_settings(view, made))
+    return _with_common_label(made, label) if label is not None else _with_common_label(_with_settings(view, made))
 
 
 def _with_settings(view: ClusterView, made: Configuration) -> Configuration:
     """Return the configuration with the settings of the cluster, its nodes and its networks."""
-    address, settings = cluster_address(view), differing(view.cluster_spec, CLUSTER_PROPERTIES)
-    nodes = {spec.name: differing(spec, NODE_PROPERTIES) for spec in _sorted(view.nodes.values())}
+    address, settings = cluster_address(view), non_default_settings(view.cluster_spec, CLUSTER_PROPERTIES)
+    nodes = {spec.name: non_default_settings(spec, NODE_PROPERTIES) for spec in _sorted(view.nodes.values())}
     networks = {}
     for spec in _sorted(view.networks.values()):
         left_out = {"metric"} if spec.auto_metric else {"auto_metric"}  # a metric that is set turns auto_metric off
-        networks[spec.name] = {n: v for n, v in differing(spec, NETWORK_PROPERTIES).items() if n not in left_out}
+        networks[spec.name] = {
+            n: v for n, v in non_default_settings(spec, NETWORK_PROPERTIES).items() if n not in left_out
+        }
     return replace(
         made,
         cluster=settings | ({"address": address} if address else {}),
@@ -114,14 +116,14 @@ def _with_settings(view: ClusterView, made: Configuration) -> Configuration:
     )
 
 
-def secret_notes(view: ClusterView, configuration: Configuration) -> list[str]:
+def secret_commands(view: ClusterView, configuration: Configuration) -> list[str]:
     """Return, for each secret that the configuration lists, the command that sets it."""
     resources = {full_name(group, name) for group, one in configuration.groups.items() for name in one.resources}
     holders = [spec for spec in _sorted(view.stored_resources.values()) if view.full_name(spec) in resources]
     devices = [spec for spec in _sorted(view.fence_devices.values()) if spec.name in configuration.fence_devices]
     receivers = [one for one in _sorted(view.alert_receivers.values()) if one.name in configuration.alert_receivers]
-    all_holders: list[Holder] = [*holders, *devices, *receivers]
-    return [how_to_set(view, one, name) for one in all_holders for name in sorted(one.secrets)]
+    all_holders: list[SecretHolder] = [*holders, *devices, *receivers]
+    return [set_secret_command(view, one, name) for one in all_holders for name in sorted(one.secrets)]
 
 
 def desired_state(view: ClusterView, group: str) -> DesiredState:
@@ -131,7 +133,7 @@ def desired_state(view: ClusterView, group: str) -> DesiredState:
 
 def group_entry(view: ClusterView, spec: GroupSpec) -> GroupEntry:
     """Return the file entry for a group, without its resources."""
-    settings = differing(spec, GROUP_PROPERTIES)
+    settings = non_default_settings(spec, GROUP_PROPERTIES)
     if spec.preferred_owners:
         settings["preferred_owners"] = [node_name(view, node) for node in spec.preferred_owners]
     return GroupEntry(settings=settings, depends_on=_waits_for(view, spec))
@@ -143,7 +145,9 @@ def resource_entry(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) 
     names = {own: known.name for own, known in view.resources_of.get(spec.group, {}).items()}
     return ResourceEntry(
         type=spec.type,
-        settings=differing(spec, RESOURCE_PROPERTIES, type_defaults(manifest) if manifest is not None else {}),
+        settings=non_default_settings(
+            spec, RESOURCE_PROPERTIES, type_defaults(manifest) if manifest is not None else {}
+        ),
         properties=dict(sorted(with_node_names(view, spec.properties).items())),
         secrets=tuple(sorted(spec.secrets)),
         depends_on=format_dependency(spec.depends_on, lambda own: names.get(own, own)),
@@ -157,7 +161,9 @@ def resource_entry(view: ClusterView, types: TypeCatalogue, spec: ResourceSpec) 
 def set_entry(view: ClusterView, spec: GroupSetSpec) -> GroupSetEntry:
     """Return the file entry for a group set."""
     groups = tuple(view.groups[own].record.name for own in spec.groups if own in view.groups)
-    return GroupSetEntry(settings=differing(spec, SET.settable), groups=groups, depends_on=_waits_for(view, spec))
+    return GroupSetEntry(
+        settings=non_default_settings(spec, SET.settable), groups=groups, depends_on=_waits_for(view, spec)
+    )
 
 
 def fence_entry(view: ClusterView, spec: FenceDevice) -> FenceDeviceEntry:
@@ -182,7 +188,7 @@ def receiver_entry(spec: AlertReceiver) -> AlertReceiverEntry:
     return AlertReceiverEntry(secrets=tuple(sorted(spec.secrets)), **settings)
 
 
-def differing(
+def non_default_settings(
     record: Value, definitions: tuple[PropertyDefinition, ...], defaults: Mapping[str, PropertyValue] | None = None
 ) -> Settings:
     """Return the settings of a record that differ from their defaults. `defaults` replaces some of the defaults."""
@@ -192,10 +198,10 @@ def differing(
     return {d.name: values[d.name] for d in definitions if values[d.name] != special.get(d.name, d.default)}
 
 
-def _group_with_resources(view: ClusterView, types: TypeCatalogue, spec: GroupSpec, mark: str | None) -> GroupEntry:
+def _group_with_resources(view: ClusterView, types: TypeCatalogue, spec: GroupSpec, label: str | None) -> GroupEntry:
     members = sorted(view.resources_of.get(spec.id, {}).values(), key=lambda one: one.name.casefold())
     resources = {
-        one.name: resource_entry(view, types, one) for one in members if mark is None or one.managed_by == mark
+        one.name: resource_entry(view, types, one) for one in members if label is None or one.managed_by == label
     }
     return replace(group_entry(view, spec), resources=resources)
 
@@ -204,33 +210,35 @@ def _waits_for(view: ClusterView, spec: GroupSpec | GroupSetSpec) -> str:
     return format_dependency(spec.depends_on, lambda own: provider_name(view, own))
 
 
-def _with_common_mark(made: Configuration, mark: str = "") -> Configuration:
+def _with_common_label(made: Configuration, label: str = "") -> Configuration:
     """Move the `managed_by` label to the top of the file if all objects have the same one."""
     settings = [entry.settings for entry in made.groups.values()]
     settings += [entry.settings for entry in made.group_sets.values()]
     settings += [one.settings for group in made.groups.values() for one in group.resources.values()]
-    marks = {str(values.get("managed_by", "")) for values in settings}
-    marks |= {device.managed_by for device in made.fence_devices.values()}
-    marks |= {receiver.managed_by for receiver in made.alert_receivers.values()}
-    marks |= {check.managed_by for check in made.checks.values()}
-    marks |= {mark} if mark else set()
-    if len(marks) != 1 or "" in marks:
+    labels = {str(values.get("managed_by", "")) for values in settings}
+    labels |= {device.managed_by for device in made.fence_devices.values()}
+    labels |= {receiver.managed_by for receiver in made.alert_receivers.values()}
+    labels |= {check.managed_by for check in made.checks.values()}
+    labels |= {label} if label else set()
+    if len(labels) != 1 or "" in labels:
         return made
     return replace(
         made,
-        managed_by=marks.pop(),
+        managed_by=labels.pop(),
         checks={name: replace(one, managed_by="") for name, one in made.checks.items()},
         groups={
-            name: replace(_unmarked(group), resources={n: _unmarked(one) for n, one in group.resources.items()})
+            name: replace(
+                _without_label(group), resources={n: _without_label(one) for n, one in group.resources.items()}
+            )
             for name, group in made.groups.items()
         },
-        group_sets={name: _unmarked(one) for name, one in made.group_sets.items()},
+        group_sets={name: _without_label(one) for name, one in made.group_sets.items()},
         fence_devices={name: replace(one, managed_by="") for name, one in made.fence_devices.items()},
         alert_receivers={name: replace(one, managed_by="") for name, one in made.alert_receivers.items()},
     )
 
 
-def _unmarked(entry: E) -> E:
+def _without_label(entry: E) -> E:
     return replace(entry, settings={n: v for n, v in entry.settings.items() if n != "managed_by"})
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import partial
 
-from quorate.control.configuration.commands import FileCommands, complete
+from quorate.control.configuration.commands import FileCommands, with_resets
 from quorate.control.configuration.present import resource_entry
 from quorate.control.execution.node_values import with_known_nodes, with_node_names
 from quorate.control.groups import checkpoints, resource_definition
@@ -43,8 +43,12 @@ class _Member(LocalValue):
 
 def change_resources(commands: FileCommands) -> None:
     """Create or update the resources of the file. All are created before any dependencies are set."""
-    ready = [(member, settings) for member in _members(commands.given.wanted) if (settings := _exist(commands, member))]
-    commands.run_in_possible_order(partial(_change, commands, member, settings[0]) for member, settings in ready)
+    ready = [
+        (member, settings)
+        for member in _members(commands.given.wanted)
+        if (settings := _ensure_exists(commands, member))
+    ]
+    commands.run_avoiding_cycles(partial(_change, commands, member, settings[0]) for member, settings in ready)
 
 
 def _members(wanted: Configuration) -> Iterator[_Member]:
@@ -53,11 +57,11 @@ def _members(wanted: Configuration) -> Iterator[_Member]:
             yield _Member(group, name, resource)
 
 
-def _exist(commands: FileCommands, member: _Member) -> tuple[Settings] | None:
+def _ensure_exists(commands: FileCommands, member: _Member) -> tuple[Settings] | None:
     """Create the resource if its group lacks it. Return its settings, or None if there was a problem."""
     view, entry, path = commands.view, member.entry, member.path
     spec = member.find(view)
-    settings = commands.marked(path, "resource", entry.settings, spec)
+    settings = commands.with_managed_by(path, "resource", entry.settings, spec)
     if spec is None:
         secrets = _secrets(commands, member)
         new = NewResource(
@@ -93,13 +97,13 @@ def _change(commands: FileCommands, member: _Member, settings: Settings) -> None
     if not secrets and resource_entry(view, commands.types, spec) == wanted:
         return
     # Add the placeholders first, because the change is refused if a required secret is not even listed.
-    commands.name_missing_secrets(path, keys.SPEC_RESOURCE + spec.id, [n for n in entry.secrets if n not in secrets])
+    commands.add_secret_placeholders(path, keys.SPEC_RESOURCE + spec.id, [n for n in entry.secrets if n not in secrets])
     unlisted = spec.secrets.keys() - set(entry.secrets)
     removed = with_node_names(view, spec.properties).keys() - with_known_nodes(view, entry.properties, []).keys()
     request = ResourceChange(
         properties=dict.fromkeys((*sorted(removed), *unlisted)) | entry.properties | secrets,
         secrets=entry.secrets,
-        common=complete(RESOURCE, settings),
+        common=with_resets(RESOURCE, settings),
         depends_on=entry.depends_on,
         possible_owners=entry.possible_owners,
         starts_after=entry.starts_after,

@@ -12,7 +12,7 @@ from quorate.model.resources.copies import stored_id
 from quorate.schema.events import StoreChange
 
 CHANGES_KEPT: Final = 200
-_WITHOUT_EFFECT: Final = (keys.AUDIT, keys.PAST, keys.NAME, keys.SESSION, keys.SIGN_IN_LINK, keys.PLANNED_MOVES)
+_IGNORED_PREFIXES: Final = (keys.AUDIT, keys.PAST, keys.NAME, keys.SESSION, keys.SIGN_IN_LINK, keys.PLANNED_MOVES)
 """Prefixes of keys that no cluster-wide view shows."""
 
 
@@ -23,11 +23,11 @@ class ChangedGroups:
         self._last = StoreChange(generation=0, revision=0, others=True)
         self._kept: deque[tuple[int, StoreChange]] = deque(maxlen=CHANGES_KEPT)
 
-    def note(self, number: int, view: ClusterView, changed: Iterable[str] | None) -> None:
+    def record(self, number: int, view: ClusterView, changed: Iterable[str] | None) -> None:
         """Record change `number`. `changed` contains the changed keys, or is None if any may have changed."""
         groups, others = set[str](), changed is None
         for key in changed or ():
-            if key.startswith(_WITHOUT_EFFECT):
+            if key.startswith(_IGNORED_PREFIXES):
                 continue
             known = view.groups.get(stored_id(_group_of(view, key)))
             if known is None:

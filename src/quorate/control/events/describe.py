@@ -1,6 +1,6 @@
 """Derive human-readable events from changes in the cache, such as a node failure or a group's new owner.
 
-`EventDescriptions` remembers the last state of every object, and compares only those whose store keys changed. So the
+`EventDetector` remembers the last state of every object, and compares only those whose store keys changed. So the
 cost of a change does not depend on the number of groups. The first call of `describe` only records the initial state,
 and returns no events.
 """
@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from quorate.control.events.describe_configuration import SpecificationEvents
+from quorate.control.events.describe_configuration import SpecEvents
 from quorate.control.events.describe_networks import NetworkEvents, affects_networks
-from quorate.control.events.event import ClusterEvent, Data
+from quorate.control.events.event import ClusterEvent, EventData
 from quorate.control.execution.group_state import last_report
 from quorate.core.cluster_view import ClusterView
 from quorate.core.incidents.planned_moves import moves_sentence
@@ -23,7 +23,7 @@ from quorate.model.resources.workload import Assignment, ResourceFlags, Resource
 from quorate.model.shown_text import counted, readable
 
 
-class EventDescriptions:
+class EventDetector:
     """Derives events from changes in the cache, by comparing each object with its last known state."""
 
     def __init__(self) -> None:
@@ -35,7 +35,7 @@ class EventDescriptions:
         self._states: dict[str, ResourceStatus] = {}
         self._names: dict[str, str] = {}
         self._networks = NetworkEvents()
-        self._specifications = SpecificationEvents()
+        self._specifications = SpecEvents()
         self._up: frozenset[int] = frozenset()
         self._suspended: frozenset[int] = frozenset()
         self._nodes: dict[int, str] = {}
@@ -90,7 +90,7 @@ class EventDescriptions:
             return []
         self._up = up
         names = ", ".join(node_name(view, node) for node in sorted(up)) or "none"
-        data: Data = {"members": ",".join(map(str, sorted(up))), "epoch": view.authority.epoch}
+        data: EventData = {"members": ",".join(map(str, sorted(up))), "epoch": view.authority.epoch}
         return [ClusterEvent("membership_changed", "cluster", data, {"members": names})]
 
     def _describe_suspensions(self, view: ClusterView) -> Iterator[ClusterEvent]:
@@ -98,7 +98,7 @@ class EventDescriptions:
         for node in sorted(self._suspended - previous):
             owners = (known.record.owner for group in view.suspended_groups if (known := view.assignments.get(group)))
             count = sum(owner == node for owner in owners)
-            data: Data = {"node": node, "groups": count}
+            data: EventData = {"node": node, "groups": count}
             yield ClusterEvent("node_suspended", node_name(view, node), data, {"frozen": counted(count, "group")})
         for node in sorted(previous - self._suspended):
             yield ClusterEvent("node_suspension_ended", node_name(view, node), {"node": node})
@@ -171,7 +171,7 @@ class EventDescriptions:
         """Report each new incident in one sentence."""
         for incident in sorted(view.incidents.keys() - self._incidents):
             record = view.incidents[incident].record
-            data: Data = {"incident": record.id, "cause": record.cause, "duration_ms": record.duration_ms}
+            data: EventData = {"incident": record.id, "cause": record.cause, "duration_ms": record.duration_ms}
             nodes = ", ".join(node_name(view, node) for node in record.nodes)
             yield ClusterEvent("incident", nodes, data, {"summary": record.sentence})
         self._incidents = set(view.incidents)
@@ -238,7 +238,7 @@ class EventDescriptions:
             return
         name = view.groups[group].record.name if group in view.groups else group
         reasons = tuple(format_reason(view, reason) for reason in record.reasons)
-        data: Data = {"owner": record.owner, "number": record.number, "cause": record.cause}
+        data: EventData = {"owner": record.owner, "number": record.number, "cause": record.cause}
         params = {"owner": node_name(view, record.owner), "cause": cause_sentence(record.cause)}
         if record.is_moving and before is not None and before.is_moving:
             return
@@ -263,7 +263,7 @@ class EventDescriptions:
                 yield _maintenance_ended(name, resource)  # the maintenance ended because the group has a new owner
             if before.state == state.state or status is None or known is None:
                 continue  # the new owner has not reported yet; the event about the assignment says enough
-            data: Data = {"state": state.state, "former": before.state, "group": group, "restarts": state.restarts}
+            data: EventData = {"state": state.state, "former": before.state, "group": group, "restarts": state.restarts}
             params = {
                 "state": readable(shown_state(state.state)),
                 "owner": node_name(view, known.record.owner),

@@ -1,6 +1,6 @@
 """Derive events from changes of specs, such as a created object or a changed property (PP-12).
 
-`SpecificationEvents` remembers the last version of every spec. When a spec's key changes, it compares the fields of
+`SpecEvents` remembers the last version of every spec. When a spec's key changes, it compares the fields of
 both versions.
 """
 
@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from quorate.control.events.event import ClusterEvent
-from quorate.control.execution.specifications import cached_spec, class_of
+from quorate.control.execution.specifications import cached_spec, spec_class_of
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value
@@ -27,7 +27,7 @@ _KINDS_WITH_EVENTS: Final = {"resource", "set", "fence_device", "alert_receiver"
 """The kinds of objects whose creation and deletion this module reports. Other modules report the rest."""
 
 
-class SpecificationEvents:
+class SpecEvents:
     """Derives events from changes of specs, by comparing each with its last known version."""
 
     def __init__(self) -> None:
@@ -37,7 +37,7 @@ class SpecificationEvents:
         """Return the events since the last call, for specs with these store keys. None means all keys."""
         wanted = set(self._known) | set(_all(view)) if changed is None else set(changed)
         for key in sorted(wanted):
-            found = class_of(key)
+            found = spec_class_of(key)
             if found is not None and found[0] != "network":  # networks have events of their own
                 yield from self._describe_key(view, key, found[0])
 

@@ -8,7 +8,7 @@ from typing import NamedTuple, TypeAlias
 from quorate.model.messages.events import EVENTS
 from quorate.model.messages.message import filled
 
-Data: TypeAlias = Mapping[str, str | int]
+EventData: TypeAlias = Mapping[str, str | int]
 """The machine-readable details of an event, by name."""
 
 
@@ -22,7 +22,7 @@ class ClusterEvent(NamedTuple):
 
     code: str
     name: str
-    data: Data = {}
+    data: EventData = {}
     params: Mapping[str, str] = {}
     reasons: tuple[str, ...] = ()
 

@@ -15,10 +15,10 @@ from itertools import islice
 from typing import Final, Protocol
 
 from quorate.control.events.changed_groups import ChangedGroups
-from quorate.control.events.describe import EventDescriptions
+from quorate.control.events.describe import EventDetector
 from quorate.control.events.event import ClusterEvent
 from quorate.control.execution.context import Context
-from quorate.control.execution.lookup import whole_number
+from quorate.control.execution.lookup import parse_uint
 from quorate.core.cluster_view import ClusterView
 from quorate.schema.events import Event
 
@@ -45,7 +45,7 @@ class EventBus:
         self._run = run
         self._recent_events: deque[Event] = deque(maxlen=kept)
         self._last = 0
-        self._descriptions = EventDescriptions()
+        self._descriptions = EventDetector()
         self._next_change = asyncio.Event()
         self.changes = 0
         """A counter of cache changes and published events."""
@@ -65,7 +65,7 @@ class EventBus:
         kept = list(changed) if changed is not None else None
         for event in self._descriptions.describe(view, kept):
             self.publish(at, event)
-        self.changed_groups.note(self.changes + 1, view, kept)
+        self.changed_groups.record(self.changes + 1, view, kept)
         self._wake()
 
     def publish(self, at: str, event: ClusterEvent) -> None:
@@ -99,7 +99,7 @@ class EventBus:
 
     def _number(self, event_id: str) -> int | None:
         run, _, number = event_id.rpartition("-")
-        found = whole_number(number)
+        found = parse_uint(number)
         return found if run == self._run and found is not None and found <= self._last else None
 
 

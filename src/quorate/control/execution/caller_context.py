@@ -111,7 +111,7 @@ class _CallerStore:
 
     def __init__(self, context: Context, caller: Caller) -> None:
         self._context, self._caller = context, caller
-        self._unanswered: tuple[Guard, ...] = ()
+        self._pending_guard: tuple[Guard, ...] = ()
         """The guard of the last transaction, if that got no response."""
 
     async def read(self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0) -> Snapshot:
@@ -128,9 +128,9 @@ class _CallerStore:
         If the cache does not show that yet, the transaction fails like any other conflict.
         """
         # Resend an unacknowledged transaction unchanged: it may have been committed, so a refusal could be wrong.
-        own = self._unanswered = self._unanswered or await self._access_guard()
+        own = self._pending_guard = self._pending_guard or await self._access_guard()
         committed = await self._context.store.commit((*guards, *own), writes, timeout_s=timeout_s)
-        self._unanswered = ()
+        self._pending_guard = ()
         return committed
 
     async def _access_guard(self) -> tuple[Guard, ...]:

@@ -1,6 +1,6 @@
 """A store transaction as a value: its guards, its writes and its result.
 
-A command is a pure function. It turns the cache, its typed input and a `ChangeContext` into a `Change`, or raises
+A command is a pure function. It turns the cache, its typed input and a `ChangeContext` into a `Transaction`, or raises
 Refused with every problem that it finds. `control.execution.executor` commits the transaction. On a conflict, the
 executor runs the command again on a newer cache. So a command must not generate ids itself: the `ChangeContext`
 provides them.
@@ -42,7 +42,7 @@ class ChangeContext(LocalValue):
     """The keys that encrypt the secrets which the change sets. None if the change sets no secrets."""
 
 
-class Change(LocalValue, Generic[A]):
+class Transaction(LocalValue, Generic[A]):
     """The writes of a command, committed atomically if all guards hold.
 
     `result` is returned to the command's caller.
@@ -79,14 +79,14 @@ def delete(key: str) -> Delete:
     return Delete(key)
 
 
-def no_change(result: A) -> Change[A]:
+def no_change(result: A) -> Transaction[A]:
     """Return an empty transaction, for an object that is already in the requested state."""
-    return Change((), (), result)
+    return Transaction((), (), result)
 
 
 def audited(
-    change: Change[ChangeResult], change_context: ChangeContext, verb: str, kind: str, detail: str = ""
-) -> Change[ChangeResult]:
+    change: Transaction[ChangeResult], change_context: ChangeContext, verb: str, kind: str, detail: str = ""
+) -> Transaction[ChangeResult]:
     """Return the transaction with an audit record about the object named in its result."""
     done = change.result
     return with_audit_record(
@@ -103,7 +103,7 @@ def audited(
 
 
 def with_audit_record(
-    change: Change[A],
+    change: Transaction[A],
     change_context: ChangeContext,
     *,
     verb: str,
@@ -114,7 +114,7 @@ def with_audit_record(
     operation: str = "",
     left: int = 0,
     objects: tuple[str, ...] = (),
-) -> Change[A]:
+) -> Transaction[A]:
     """Return the transaction with its audit record.
 
     A guard requires the audit record's key to be absent, so the transaction is applied at most once, however often it

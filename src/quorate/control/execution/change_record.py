@@ -11,8 +11,8 @@ import textwrap
 from collections.abc import Iterable
 from typing import Final, TypeVar
 
-from quorate.control.execution.change import Change, put
-from quorate.control.execution.specifications import cached_spec, class_of, object_change, to_plain
+from quorate.control.execution.change import Transaction, put
+from quorate.control.execution.specifications import cached_spec, object_change, spec_class_of, to_plain
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fault_domains import created_domains
 from quorate.model import keys
@@ -27,13 +27,13 @@ A = TypeVar("A", bound=Value)
 DETAIL_LENGTH: Final = 300
 
 
-def audit_id(change: Change[A]) -> str:
+def audit_id(change: Transaction[A]) -> str:
     """Return the id of a change, or "" if the transaction has no audit record."""
     found = (g.key for g in change.guards if isinstance(g, Absent) and g.key.startswith(keys.AUDIT))
     return next(found, "").removeprefix(keys.AUDIT)
 
 
-def with_previous_values(view: ClusterView, change: Change[A]) -> Change[A]:
+def with_previous_values(view: ClusterView, change: Transaction[A]) -> Transaction[A]:
     """Return the transaction with one more record: the old and new values of the specs that it changes."""
     own = audit_id(change)
     if not own:
@@ -41,7 +41,7 @@ def with_previous_values(view: ClusterView, change: Change[A]) -> Change[A]:
     guarded = {each.key for each in change.guards}
     edits, guards = list[Edit](), list[Guard]()
     for write in change.writes:
-        found = class_of(write.key)
+        found = spec_class_of(write.key)
         if found is None:
             continue
         known = cached_spec(view, write.key)

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TypeVar
 
-from quorate.control.execution.change import Change, ChangeResult
-from quorate.control.execution.specifications import cached_plain_spec, class_of, flatten, title, to_plain
+from quorate.control.execution.change import ChangeResult, Transaction
+from quorate.control.execution.specifications import cached_plain_spec, flatten, spec_class_of, spec_name, to_plain
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import Value, decode, replace
 from quorate.model.problems import MAX_PROBLEMS, Problem, warning
@@ -19,7 +19,7 @@ from quorate.model.secret_rule import secrets_in_text
 A = TypeVar("A", bound=Value)
 
 
-def with_clear_secret_warnings(view: ClusterView, change: Change[A]) -> Change[A]:
+def with_plaintext_warnings(view: ClusterView, change: Transaction[A]) -> Transaction[A]:
     """Return the transaction with a warning for each new value that seems to contain a secret."""
     result = change.result
     if not isinstance(result, ChangeResult):
@@ -31,11 +31,11 @@ def with_clear_secret_warnings(view: ClusterView, change: Change[A]) -> Change[A
 
 
 def _warnings(view: ClusterView, write: Put) -> Iterator[Problem]:
-    kind = class_of(write.key)
+    kind = spec_class_of(write.key)
     if kind is None or not (b"=" in write.value or b"@" in write.value):
         return
     record = to_plain(decode(write.value, kind[1], write.key))
-    before, name = flatten(write.key, cached_plain_spec(view, write.key)), title(write.key, None, record)
+    before, name = flatten(write.key, cached_plain_spec(view, write.key)), spec_name(write.key, None, record)
     for field, value in flatten(write.key, record).items():
         if value != before.get(field):
             texts = [one for one in (value if isinstance(value, list) else [value]) if isinstance(one, str)]

@@ -5,7 +5,7 @@ The combined transaction has no audit record. The caller must add one.
 
 from __future__ import annotations
 
-from quorate.control.execution.change import Change, ChangeResult
+from quorate.control.execution.change import ChangeResult, Transaction
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.health_check import stale_check_warnings
 from quorate.model import keys
@@ -17,7 +17,7 @@ from quorate.model.resources.workload import ResourceSpec
 STALE_CHECK = "health_check_names_old_value"
 
 
-class CombinedChange(MutableState):
+class TransactionBuilder(MutableState):
     """Collects the transactions of several commands. `view` shows the cluster as it will be after them."""
 
     view: ClusterView
@@ -30,30 +30,30 @@ class CombinedChange(MutableState):
     previous_resources: dict[str, ResourceSpec] = {}
     """The resources as they were before a command that warned about a stale health check."""
 
-    def add(self, change: Change[ChangeResult]) -> None:
+    def add(self, build: Transaction[ChangeResult]) -> None:
         """Add the transaction of one more command.
 
         Guards on keys that an earlier command wrote are dropped, because they always hold.
         """
-        for guard in change.guards:
+        for guard in build.guards:
             if guard.key not in self.writes and not guard.key.startswith(keys.AUDIT):
                 self.guards.setdefault(guard.key, guard)
-        made = {write.key: write for write in change.writes if not write.key.startswith(keys.AUDIT)}
+        made = {write.key: write for write in build.writes if not write.key.startswith(keys.AUDIT)}
         self.records += [
             decode(write.value, AuditRecord, write.key)
-            for write in change.writes
+            for write in build.writes
             if isinstance(write, Put) and write.key.startswith(keys.AUDIT)
         ]
         self.writes |= made
-        known = self.view.resources.get(change.result.id)
-        if known is not None and any(one.code == STALE_CHECK for one in change.result.warnings):
+        known = self.view.resources.get(build.result.id)
+        if known is not None and any(one.code == STALE_CHECK for one in build.result.warnings):
             self.previous_resources.setdefault(known.record.id, known.record)
         values = ((key, write.value if isinstance(write, Put) else None) for key, write in made.items())
         if not self.owns_view:
             self.view = self.view.copy_with_writes(())
         self.view.execute(values)
 
-    def change(self, result: ChangeResult) -> Change[ChangeResult]:
+    def build(self, result: ChangeResult) -> Transaction[ChangeResult]:
         """Return the combined transaction, without warnings about health checks that a later command has fixed."""
         stale = {
             one.what
@@ -63,4 +63,4 @@ class CombinedChange(MutableState):
         }
         warnings = (one for one in result.warnings if one.code != STALE_CHECK or one.what in stale)
         result = replace(result, warnings=tuple(warnings))
-        return Change(tuple(self.guards.values()), tuple(self.writes.values()), result)
+        return Transaction(tuple(self.guards.values()), tuple(self.writes.values()), result)

@@ -173,7 +173,7 @@ class Signer(Protocol):
     def request_key_hash(self, certificate_request: str) -> str | None:
         """Return the hash of the public key in a CSR, or None if the text is not a CSR."""
 
-    def belong_together(self, certificate: str, key: str) -> bool:
+    def key_matches(self, certificate: str, key: str) -> bool:
         """Return True if a PEM certificate and a PEM private key can be parsed and match."""
 
     def shared_keys(self) -> NodeKeys:

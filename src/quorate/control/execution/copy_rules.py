@@ -36,7 +36,7 @@ def _problems(view: ClusterView, types: TypeCatalogue) -> Iterator[Problem]:
     for group in view.copied.values():
         for spec in view.resources_of.get(group.id, {}).values():
             if not may_be_copied(spec):
-                name, why = view.full_name(spec), _why_single(spec, types)
+                name, why = view.full_name(spec), _why_not_clonable(spec, types)
                 yield error("cannot_have_copies", where=f"resource.{name}", resource=name, why=why, group=group.name)
     yield from _health_check_problems(view)
     known = ", ".join(sorted(group.name for group in view.copied.values())) or "there is none yet"
@@ -52,8 +52,8 @@ def _problems(view: ClusterView, types: TypeCatalogue) -> Iterator[Problem]:
     needs = {group.name.casefold(): list(map(str.casefold, group.needs_copy_of)) for group in view.needing.values()}
     try:
         TopologicalSorter(needs).prepare()
-    except CycleError as circle:
-        yield error("copies_need_each_other", where="needs_copy_of", circle=" → ".join(reversed(circle.args[1])))
+    except CycleError as cycle:
+        yield error("copies_need_each_other", where="needs_copy_of", circle=" → ".join(reversed(cycle.args[1])))
 
 
 def _health_check_problems(view: ClusterView) -> Iterator[Problem]:
@@ -68,7 +68,7 @@ def _health_check_problems(view: ClusterView) -> Iterator[Problem]:
                 yield error("copies_check_one_node", where=f"resource.{name}", resource=name, address=address)
 
 
-def _why_single(spec: ResourceSpec, types: TypeCatalogue) -> str:
+def _why_not_clonable(spec: ResourceSpec, types: TypeCatalogue) -> str:
     if spec.can_have_copies:
         return "it has checkpoints, which only one node may save"
     if spec.is_replicated:

@@ -19,13 +19,13 @@ def new_disk_problems(view: ClusterView, types: TypeCatalogue, spec: ResourceSpe
     current, quorum, found = view.resources.get(spec.id), view.quorum_spec, list[Problem]()
     for name, disk in _disks(types, spec).items():
         if current is None or current.record.properties.get(name) != disk:
-            found += disk_user_problems(view, types, disk, f"properties.{name}")
+            found += disk_in_use_problems(view, types, disk, f"properties.{name}")
             if (quorum.kind, quorum.path) == ("block_device", disk):
                 found.append(error("disk_of_quorum", where=f"properties.{name}", disk=disk))
     return found
 
 
-def disk_user_problems(view: ClusterView, types: TypeCatalogue, disk: str, where: str) -> list[Problem]:
+def disk_in_use_problems(view: ClusterView, types: TypeCatalogue, disk: str, where: str) -> list[Problem]:
     """Return a problem for each resource that uses a disk of this name."""
     return [
         error("disk_of_resource", where=where, disk=disk, resource=view.full_name(other.record))

@@ -11,12 +11,12 @@ import uuid
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final, Generic, TypeVar
 
-from quorate.control.execution.change import Change, ChangeContext
+from quorate.control.execution.change import ChangeContext, Transaction
 from quorate.control.execution.change_record import with_previous_values
-from quorate.control.execution.clear_secrets import with_clear_secret_warnings
+from quorate.control.execution.clear_secrets import with_plaintext_warnings
 from quorate.control.execution.context import Context
 from quorate.control.execution.copy_rules import clone_problems
-from quorate.control.execution.resource_types import with_types_read
+from quorate.control.execution.resource_types import with_types_loaded
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, replace
@@ -26,8 +26,8 @@ from quorate.model.records import Absent, Committed, Guard, Put, Snapshot, Uncha
 from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreRefused, StoreUnavailable
 
 A = TypeVar("A", bound=Value)
-Command = Callable[[ClusterView, ChangeContext], Change[A]]
-CommandWithSnapshot = Callable[[ClusterView, Snapshot, ChangeContext], Change[A]]
+Command = Callable[[ClusterView, ChangeContext], Transaction[A]]
+CommandWithSnapshot = Callable[[ClusterView, Snapshot, ChangeContext], Transaction[A]]
 
 MAX_ATTEMPTS: Final = 100
 """The number of conflicts after which `execute` gives up. Each means that another change won the race."""
@@ -43,11 +43,11 @@ UNAVAILABLE_RETRY_S: Final = 2.0
 
 This also happens in a healthy cluster: during a leader election, or while one of two voters restarts for new keys."""
 
-ABSENCE_PAUSE_S: Final = 0.05
+RETRY_DELAY_S: Final = 0.05
 """The delay between retries. Nothing signals when the store is available again."""
 
 
-class StartedChange(LocalValue, Generic[A]):
+class CommittedChange(LocalValue, Generic[A]):
     """A change that was committed to the store. Caches older than `revision` do not show it."""
 
     result: A
@@ -86,14 +86,14 @@ class PreviewOnly(Exception):
         self.has_changes = has_changes
 
 
-def changed_view(view: ClusterView, change: Change[A]) -> ClusterView:
+def changed_view(view: ClusterView, change: Transaction[A]) -> ClusterView:
     """Return a copy of the cache with the transaction's writes applied."""
     return view.copy_with_writes(
         (write.key, write.value if isinstance(write, Put) else None) for write in change.writes
     )
 
 
-def in_order(view: ClusterView, change: Change[A]) -> Change[A]:
+def with_spec_order_guard(view: ClusterView, change: Transaction[A]) -> Transaction[A]:
     """Serialize spec changes: add a guard that fails if any spec has changed since `view`.
 
     Rules such as "no two databases share a directory" depend on objects that the transaction does not write.
@@ -132,10 +132,10 @@ async def execute(context: Context, command: Command[A], change_context: ChangeC
     return (await start_change(context, command, change_context)).result
 
 
-async def start_change(context: Context, command: Command[A], change_context: ChangeContext) -> StartedChange[A]:
+async def start_change(context: Context, command: Command[A], change_context: ChangeContext) -> CommittedChange[A]:
     """Like `execute`, but also return the revision, so that the caller can wait for the effects."""
 
-    def without_snapshot(view: ClusterView, snapshot: Snapshot, change_context: ChangeContext) -> Change[A]:
+    def without_snapshot(view: ClusterView, snapshot: Snapshot, change_context: ChangeContext) -> Transaction[A]:
         del snapshot
         return command(view, change_context)
 
@@ -154,21 +154,21 @@ async def execute_with_snapshot(
 
 async def _execute(
     context: Context, read_keys: tuple[str, ...], command: CommandWithSnapshot[A], change_context: ChangeContext
-) -> StartedChange[A]:
+) -> CommittedChange[A]:
     snapshot = Snapshot(context.view.position, ())
     is_current = bool(read_keys)
 
-    async def decide() -> Change[A]:
+    async def decide() -> Transaction[A]:
         change = command(context.view, snapshot, change_context)
         if problems := clone_problems(context.view, change.writes, change_context.types):
             raise Refused(problems)
-        return in_order(context.view, with_clear_secret_warnings(context.view, change))
+        return with_spec_order_guard(context.view, with_plaintext_warnings(context.view, change))
 
     for _ in range(MAX_ATTEMPTS):
         if read_keys:
             snapshot = await read_store(context, read_keys)
             await wait_for_cache(context, snapshot.position.revision)
-        change = await with_types_read(change_context.types, decide)
+        change = await with_types_loaded(change_context.types, decide)
         if change_context.preview:
             raise PreviewOnly(change.result, changed_view(context.view, change), has_changes=bool(change.writes))
         if not change.writes:
@@ -180,7 +180,7 @@ async def _execute(
                 if newest > revision:
                     await wait_for_cache(context, newest)
                     continue
-            return StartedChange(change.result, revision)
+            return CommittedChange(change.result, revision)
         change = with_previous_values(context.view, change)
         change = replace(change, guards=with_damaged_revisions(context.view, change.guards))
         committed = await _commit(context, change)
@@ -188,7 +188,7 @@ async def _execute(
         if committed.succeeded or existed:
             # Read-your-writes: the caller's next read comes from the cache.
             await wait_for_cache(context, committed.position.revision, is_required=False)
-            return StartedChange(change.result, committed.position.revision, existed)
+            return CommittedChange(change.result, committed.position.revision, existed)
         await wait_for_cache(context, committed.position.revision)
     raise TemporarilyRefused(Refused([error("too_many_collisions")]))
 
@@ -203,7 +203,7 @@ def with_damaged_revisions(view: ClusterView, guards: Iterable[Guard]) -> tuple[
     return tuple(g if revision is None else Unchanged(g.key, revision) for g, revision in revisions)
 
 
-def _was_already_written(committed: Committed, change: Change[A]) -> bool:
+def _was_already_written(committed: Committed, change: Transaction[A]) -> bool:
     """Return True if an earlier attempt committed this transaction, because its audit record exists."""
     audit = {g.key for g in change.guards if isinstance(g, Absent) and g.key.startswith(keys.AUDIT)}
     return any(item.key in audit for item in committed.current)
@@ -224,7 +224,7 @@ async def read_store(
         except (StoreUnavailable, StoreAlarm) as problem:
             if isinstance(problem, StoreAlarm) or now() >= refuses_at_s:
                 raise store_read_failure(problem) from problem
-            await asyncio.sleep(ABSENCE_PAUSE_S)
+            await asyncio.sleep(RETRY_DELAY_S)
 
 
 def store_read_failure(problem: StoreUnavailable | StoreAlarm) -> TemporarilyRefused:
@@ -232,7 +232,7 @@ def store_read_failure(problem: StoreUnavailable | StoreAlarm) -> TemporarilyRef
     return TemporarilyRefused(_alarm(problem) if isinstance(problem, StoreAlarm) else _unavailable())
 
 
-async def _commit(context: Context, change: Change[A]) -> Committed:
+async def _commit(context: Context, change: Transaction[A]) -> Committed:
     """Send the transaction to the store, and retry until its outcome is known."""
     now = asyncio.get_running_loop().time
     unknown, refuses_at_s = False, now() + UNAVAILABLE_RETRY_S
@@ -246,7 +246,7 @@ async def _commit(context: Context, change: Change[A]) -> Committed:
                 except StoreUnavailable as problem:
                     if not unknown and now() >= refuses_at_s:
                         raise TemporarilyRefused(_unavailable()) from problem
-                    await asyncio.sleep(ABSENCE_PAUSE_S)
+                    await asyncio.sleep(RETRY_DELAY_S)
     except TimeoutError as problem:
         raise ChangeOutcomeUnknown(_outcome_unknown()) from problem
     except StoreAlarm as problem:
@@ -261,7 +261,7 @@ async def _commit(context: Context, change: Change[A]) -> Committed:
         raise Refused([error("change_too_large", why=problem)]) from problem
 
 
-async def _find_written(context: Context, change: Change[A]) -> Committed | None:
+async def _find_written(context: Context, change: Transaction[A]) -> Committed | None:
     """Return the commit result if the transaction's audit record exists, otherwise None."""
     audit = [g.key for g in change.guards if isinstance(g, Absent) and g.key.startswith(keys.AUDIT)]
     try:

@@ -26,10 +26,10 @@ from quorate.model.resources.workload import (
     wants_online,
 )
 
-_MOST_ACTIVE_FIRST = ("unable_to_stop", "online", "starting", "stopping", "failed", "cannot_anywhere", "cannot_here")
+_STATES_BY_ACTIVITY = ("unable_to_stop", "online", "starting", "stopping", "failed", "cannot_anywhere", "cannot_here")
 
 
-def most_active(view: ClusterView, resource: ResourceSpec) -> ResourceSpec:
+def representative_resource(view: ClusterView, resource: ResourceSpec) -> ResourceSpec:
     """Return the resource of the clone instance that represents all instances, preferably a running one.
 
     Return the resource itself if its group is not cloned.
@@ -38,7 +38,7 @@ def most_active(view: ClusterView, resource: ResourceSpec) -> ResourceSpec:
     instances = [known.record for node in nodes if (known := view.resources.get(instance_id(resource.id, node)))]
     living = [one for one in instances if may_be_active(view, view.assignments[one.group].record)]
     states = {one.id: resource_status(view, one).state for one in living}
-    return next((one for state in _MOST_ACTIVE_FIRST for one in living if states[one.id] == state), resource)
+    return next((one for state in _STATES_BY_ACTIVITY for one in living if states[one.id] == state), resource)
 
 
 def assignment_of(view: ClusterView, group: str) -> Assignment | None:
@@ -52,7 +52,7 @@ def resource_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus
 
     Without such a report, the resource counts as offline (rule 14).
     """
-    resource = most_active(view, resource) if view.instances.get(resource.group) else resource
+    resource = representative_resource(view, resource) if view.instances.get(resource.group) else resource
     status = last_report(view, resource.group)
     known = status.resources.get(resource.id) if status is not None else None
     return known or ResourceStatus(state="offline")
@@ -94,7 +94,7 @@ def shown_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
 
     This is what the owner last reported, unless the owner's incarnation is over (rule 14).
     """
-    resource = most_active(view, resource) if view.instances.get(resource.group) else resource
+    resource = representative_resource(view, resource) if view.instances.get(resource.group) else resource
     assignment = assignment_of(view, resource.group)
     owner = view.authority.members.get(assignment.owner) if assignment is not None else None
     if assignment is None or owner is None:
@@ -120,14 +120,14 @@ def state_of_resource(view: ClusterView, resource: ResourceSpec) -> ShownResourc
     return "suspended" if resource.group in view.suspended_groups and state not in {"offline", "failed"} else state
 
 
-def state_of(view: ClusterView, group: str) -> GroupState:
+def state_of_group(view: ClusterView, group: str) -> GroupState:
     """Return the state of a group, derived from the states of its resources.
 
     A group without resources is offline. Non-critical resources that could not start are ignored. A group that should
     be online, but that the cluster does not start, is on hold. A cloned group is online as long as one instance is.
     """
     if view.instances.get(group) or (group in view.groups and view.groups[group].record.is_cloned):
-        states_seen = {state_of(view, instance) for instance in view.instances.get(group, {}).values()}
+        states_seen = {state_of_group(view, instance) for instance in view.instances.get(group, {}).values()}
         order: tuple[GroupState, ...] = ("online", "partly_online", "starting", "suspended", "failed", "stopping")
         is_held = not states_seen and wants_online(view.intent(group)) and bool(view.resources_of.get(group))
         return next((state for state in order if state in states_seen), "on_hold" if is_held else "offline")
@@ -190,7 +190,9 @@ def is_in_desired_state(view: ClusterView, group: str) -> bool:
     return True
 
 
-def label_problems(view: ClusterView, node: NodeSpec, changed: NodeSpec, stopped: Container[str] = ()) -> list[Problem]:
+def removed_label_problems(
+    view: ClusterView, node: NodeSpec, changed: NodeSpec, stopped: Container[str] = ()
+) -> list[Problem]:
     """Return a problem for each label that the node would lose, although a group that runs there needs it.
 
     `stopped` are the ids of the groups that stop before the change.

@@ -10,11 +10,11 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 
-MAX_LIMIT: Final = 10_000
+MAX_PAGE_SIZE: Final = 10_000
 """The maximum page size that a client can request."""
 
 
-class ListPart(LocalValue):
+class PageRequest(LocalValue):
     """The filter, cursor and page size of a list request. The defaults select the whole list."""
 
     text: str = ""
@@ -24,10 +24,10 @@ class ListPart(LocalValue):
     limit: int | None = None
 
 
-WHOLE_LIST: Final = ListPart()
+WHOLE_LIST: Final = PageRequest()
 
 
-def choose_by_name(names: Mapping[str, str], part: ListPart) -> tuple[list[str], int]:
+def page_by_name(names: Mapping[str, str], part: PageRequest) -> tuple[list[str], int]:
     """Return the ids of the objects on this page, sorted by name, and the total number of matches.
 
     `names` maps ids to names. `part.after` can be a name or an id, and that object may have been deleted.

@@ -111,14 +111,14 @@ MAX_DIGITS: Final = 18
 """The maximum number of digits in any number that Quorate uses."""
 
 
-def whole_number(text: str) -> int | None:
+def parse_uint(text: str) -> int | None:
     """Parse a non-negative integer. Return None if the text is not one, or has more than `MAX_DIGITS` digits."""
     return int(text) if text.isascii() and text.isdigit() and len(text) <= MAX_DIGITS else None
 
 
 def find_node(view: ClusterView, name: str, problems: list[Problem], where: str = "node") -> NodeSpec | None:
     """Return the node with this name or number."""
-    number = whole_number(name)
+    number = parse_uint(name)
     found = view.nodes.get(number) if number is not None else None
     folded = name.casefold()
     named = (known.record for known in view.nodes.values() if known.record.name.casefold() == folded)
@@ -228,13 +228,13 @@ def guard_intent(view: ClusterView, group: str) -> Guard:
     return guard(keys.INTENT_GROUP + stored_id(group), known)
 
 
-def duplicate_nodes(view: ClusterView) -> list[Problem]:
+def duplicate_node_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for every node whose identity two machines claim at the same time."""
     claimed = {
         node
-        for hearer in view.authority.up()
-        if view.authority.hears(hearer) is not None
-        for node in view.paths[hearer].record.duplicate_nodes
+        for reporter in view.authority.up()
+        if view.authority.hears(reporter) is not None
+        for node in view.paths[reporter].record.duplicate_nodes
         if node in view.nodes
     }
     return [

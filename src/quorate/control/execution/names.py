@@ -18,7 +18,7 @@ from quorate.model.resources.agents import agent_refusal
 from quorate.model.resources.units import unit_of
 from quorate.model.shown_text import readable
 
-NAME_LIMIT: Final = 63
+MAX_NAME_CHARS: Final = 63
 """The maximum length of a name. DNS labels have the same limit."""
 
 _FORM: Final = re.compile(r"[A-Za-z0-9]([A-Za-z0-9 ._-]*[A-Za-z0-9])?")
@@ -28,10 +28,10 @@ _HOST_FORM: Final = re.compile(r"[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?")
 def name_problems(name: str, where: str, *, host: bool = False) -> list[Problem]:
     """Validate the characters and length of a name. With `host`, it must be a valid host name label."""
     form = _HOST_FORM if host else _FORM
-    if form.fullmatch(name) and len(name) <= NAME_LIMIT:
+    if form.fullmatch(name) and len(name) <= MAX_NAME_CHARS:
         return []
     allowed = "letters, digits and hyphens" if host else "letters, digits, spaces, and . _ -"
-    return [error("name_form", where=where, name=quoted(name), most=NAME_LIMIT, allowed=allowed)]
+    return [error("name_form", where=where, name=quoted(name), most=MAX_NAME_CHARS, allowed=allowed)]
 
 
 def unknown_name(kind: str, name: str, known: Iterable[str], where: str) -> Problem:
@@ -82,10 +82,12 @@ def name_taken(kind: str, name: str, where: str) -> Problem:
     return error("name_in_use", where=where, kind=readable(kind), name=quoted(name))
 
 
-def name_keys(kind: str, own: str, previous: str, wanted: str) -> tuple[tuple[Guard, ...], tuple[Write, ...]]:
+def rename_index_entry(
+    kind: str, object_id: str, previous: str, wanted: str
+) -> tuple[tuple[Guard, ...], tuple[Write, ...]]:
     """Return the guards and writes that update the unique-name index when an object is renamed.
 
     `own` is the id of the object. None are needed if the names differ only in case.
     """
     old, new = keys.name(kind, previous), keys.name(kind, wanted)
-    return ((guard(new, None),), (Put(new, own.encode()), delete(old))) if old != new else ((), ())
+    return ((guard(new, None),), (Put(new, object_id.encode()), delete(old))) if old != new else ((), ())

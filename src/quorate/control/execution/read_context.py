@@ -39,7 +39,7 @@ class ReadContext(Protocol):
     def store_problems(self) -> tuple[Problem, ...]:
         """Return the problems that etcd members report, such as a full disk or corrupt data."""
 
-    def votes_waiting(self) -> str:
+    def vote_change_blocker(self) -> str:
         """Return why a necessary change of votes is blocked, as far as this node knows, or "" if none is."""
 
     def wall_time_s(self) -> float:
@@ -73,7 +73,7 @@ def copy_context(context: ReadContext, types: TypeCatalogue = NO_TYPES) -> Typed
         view=context.view.copy_with_writes(()),
         _cache_age_s=context.cache_age_s(),
         _store_problems=context.store_problems(),
-        _votes_waiting=context.votes_waiting(),
+        _vote_change_blocker=context.vote_change_blocker(),
         _wall_time_s=context.wall_time_s(),
         _processes=dict(context.processes()),
     )
@@ -87,7 +87,7 @@ class ContextCopy(LocalValue):
     types: TypeCatalogue
     _cache_age_s: float
     _store_problems: tuple[Problem, ...]
-    _votes_waiting: str
+    _vote_change_blocker: str
     _wall_time_s: float
     _processes: Mapping[str, int]
 
@@ -99,9 +99,9 @@ class ContextCopy(LocalValue):
         """See `ReadContext.store_problems`."""
         return self._store_problems
 
-    def votes_waiting(self) -> str:
-        """See `ReadContext.votes_waiting`."""
-        return self._votes_waiting
+    def vote_change_blocker(self) -> str:
+        """See `ReadContext.vote_change_blocker`."""
+        return self._vote_change_blocker
 
     def wall_time_s(self) -> float:
         """See `ReadContext.wall_time_s`."""
@@ -112,7 +112,7 @@ class ContextCopy(LocalValue):
         return self._processes
 
 
-def not_formed(context: ReadContext) -> Refused:
+def not_formed_error(context: ReadContext) -> Refused:
     """Return the error that queries raise if the cache contains no cluster yet.
 
     It includes the problems that the store reports.
@@ -145,6 +145,6 @@ def format_utc(wall_s: float) -> str:
     return f"{datetime.fromtimestamp(wall_s, UTC):%Y-%m-%d %H:%M:%S} UTC"
 
 
-def utc_text(wall_s: float, accuracy: Literal["seconds", "milliseconds"] = "seconds") -> str:
+def format_rfc3339(wall_s: float, accuracy: Literal["seconds", "milliseconds"] = "seconds") -> str:
     """Format a Unix time as RFC 3339, in UTC."""
     return datetime.fromtimestamp(wall_s, UTC).isoformat(timespec=accuracy).replace("+00:00", "Z")

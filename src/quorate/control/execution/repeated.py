@@ -11,7 +11,7 @@ from typing import Final
 
 from quorate.control.execution.change import ChangeResult
 from quorate.control.execution.context import Context
-from quorate.control.execution.executor import StartedChange, read_store, wait_for_cache
+from quorate.control.execution.executor import CommittedChange, read_store, wait_for_cache
 from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.change_id import change_id_time_s
@@ -23,7 +23,7 @@ MAX_ID_AGE_S: Final = 300.0
 are kept longer (`core.history_retention`), so a retried request always finds its record."""
 
 
-async def find_committed_change(context: Context, change_id: str, author: str) -> StartedChange[ChangeResult] | None:
+async def find_committed_change(context: Context, change_id: str, author: str) -> CommittedChange[ChangeResult] | None:
     """Return the change with this id, or None if it has not been committed.
 
     First wait until the cache has caught up with the store, to account for an earlier attempt on another node. Raise
@@ -43,7 +43,7 @@ async def find_committed_change(context: Context, change_id: str, author: str) -
         raise Refused([error("change_id_in_use", where="change_id", id=change_id)])
     name = record.object_name or record.object_id
     done = ChangeResult(id=record.object_id, name=name, operation=record.operation, left=record.left)
-    return StartedChange(done, item.mod_revision)
+    return CommittedChange(done, item.mod_revision)
 
 
 def is_recent(context: Context, change_id: str) -> bool:

@@ -15,8 +15,8 @@ from quorate.runtime.threads import in_thread
 T = TypeVar("T")
 
 
-class TypeNotRead(Exception):
-    """Raised if loading a type needs a subprocess, which would block the event loop. See `with_types_read`."""
+class TypeNotLoaded(Exception):
+    """Raised if loading a type needs a subprocess, which would block the event loop. See `with_types_loaded`."""
 
     def __init__(self, type_name: str, code: str | None = None) -> None:
         super().__init__(type_name)
@@ -30,7 +30,7 @@ class TypeCatalogue(Protocol):
     def find(self, type_name: str) -> Manifest | None:
         """Return the manifest of a resource type.
 
-        `type_name` is the type's name in Quorate, its name in WSFC, or the location of its code. Raises TypeNotRead in
+        `type_name` is the type's name in Quorate, its name in WSFC, or the location of its code. Raises TypeNotLoaded in
         the event loop.
         """
 
@@ -41,7 +41,7 @@ class TypeCatalogue(Protocol):
     def read_code(self, type_name: str, code: str) -> Manifest | str:
         """Run the code of a type that is not installed yet. Return its manifest, or why this node cannot use it.
 
-        Raises TypeNotRead in the event loop, unless a thread has already loaded this code.
+        Raises TypeNotLoaded in the event loop, unless a thread has already loaded this code.
         """
         ...
 
@@ -59,12 +59,12 @@ class TypeCatalogue(Protocol):
         """Return the names of all installed types that contain this text (case-insensitive)."""
 
 
-async def with_types_read(types: TypeCatalogue, attempt: Callable[[], Awaitable[T]]) -> T:
+async def with_types_loaded(types: TypeCatalogue, attempt: Callable[[], Awaitable[T]]) -> T:
     """Return the result of `attempt`. If it needs a type that is not loaded, load it in a thread and retry."""
     while True:
         try:
             return await attempt()
-        except TypeNotRead as missing:
+        except TypeNotLoaded as missing:
             if missing.code is None:
                 await in_thread(types.why_unusable, missing.type_name)
             else:

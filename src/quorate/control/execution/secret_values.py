@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Mapping
 from typing import Final, TypeVar
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
 from quorate.model.alerts import AlertReceiver
@@ -19,9 +19,9 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.model.secret import Secret, alert_binding, fence_binding, resource_binding
 from quorate.ports.secret_keys import CannotOpen, SecretKeys
 
-Holder = AlertReceiver | FenceDevice | ResourceSpec
-H = TypeVar("H", bound=Holder)
-_NOUNS: Final[dict[type[Holder], tuple[str, str]]] = {
+SecretHolder = AlertReceiver | FenceDevice | ResourceSpec
+H = TypeVar("H", bound=SecretHolder)
+_NOUNS: Final[dict[type[SecretHolder], tuple[str, str]]] = {
     AlertReceiver: ("alert receiver", "alert"),
     FenceDevice: ("fence device", "fence"),
     ResourceSpec: ("resource", "resource"),
@@ -29,7 +29,7 @@ _NOUNS: Final[dict[type[Holder], tuple[str, str]]] = {
 """The noun and the CLI command for each kind of object that has secrets."""
 
 
-def place_of(holder: Holder, name: str) -> str:
+def secret_binding(holder: SecretHolder, name: str) -> str:
     """Return the string that binds an encrypted value to this object and property.
 
     The value cannot be decrypted for any other object or property.
@@ -43,12 +43,12 @@ def place_of(holder: Holder, name: str) -> str:
             return resource_binding(holder.id, name)
 
 
-def describe_secret(holder: Holder, name: str) -> str:
+def describe_secret(holder: SecretHolder, name: str) -> str:
     """Describe a secret for messages, without its value."""
     return f"{name} of {_NOUNS[type(holder)][0]} {holder.name}"
 
 
-def how_to_set(view: ClusterView, holder: Holder, name: str) -> str:
+def set_secret_command(view: ClusterView, holder: SecretHolder, name: str) -> str:
     """Return the CLI command that sets this secret."""
     shown = view.resource_name(holder) if isinstance(holder, ResourceSpec) else holder.name
     return f"quorate {_NOUNS[type(holder)][1]} set {shlex.quote(shown)} --secret-file {name}=FILE"
@@ -62,25 +62,25 @@ def with_secrets(holder: H, given: Mapping[str, PropertyValue], change_context: 
     """
     keys, made = change_context.secret_keys, dict(holder.secrets)
     for name, value in given.items():
-        place = place_of(holder, name)
+        binding = secret_binding(holder, name)
         if value is None:
             made.pop(name, None)
         else:
             assert keys is not None, "who makes such a change gives it the keys"
-            if change_context.preview or not is_same_secret(made.get(name), value, place, keys):
-                made[name] = _encrypt(keys, value, place, change_context.audit_id)
+            if change_context.preview or not is_same_secret(made.get(name), value, binding, keys):
+                made[name] = _encrypt(keys, value, binding, change_context.audit_id)
     return replace(holder, secrets=made)
 
 
-def encrypt_again(holder: H, old: SecretKeys, new: SecretKeys) -> H:
+def reencrypt(holder: H, old: SecretKeys, new: SecretKeys) -> H:
     """Return the object with every secret value decrypted with `old` and encrypted with the newest key of `new`.
 
     Raises CannotOpen if a value cannot be decrypted.
     """
     made = {}
     for name, secret in holder.secrets.items():
-        place = place_of(holder, name)
-        made[name] = secret if secret.missing else new.seal(old.open(secret, place), place, secret.set_by)
+        binding = secret_binding(holder, name)
+        made[name] = secret if secret.missing else new.seal(old.open(secret, binding), binding, secret.set_by)
     return replace(holder, secrets=made)
 
 
@@ -98,9 +98,9 @@ def decrypt_for_copy(view: ClusterView, spec: ResourceSpec, change_context: Chan
     for name, secret in spec.secrets.items():
         try:
             assert change_context.secret_keys is not None, "who makes such a change gives it the keys"
-            made[name] = change_context.secret_keys.open(secret, place_of(spec, name))
+            made[name] = change_context.secret_keys.open(secret, secret_binding(spec, name))
         except CannotOpen as problem:
-            secret_name, command = describe_secret(spec, name), how_to_set(view, spec, name)
+            secret_name, command = describe_secret(spec, name), set_secret_command(view, spec, name)
             raise Refused(
                 [error("secret_not_copied", where=spec.name, secret=secret_name, why=problem, command=command)]
             ) from problem
@@ -109,7 +109,7 @@ def decrypt_for_copy(view: ClusterView, spec: ResourceSpec, change_context: Chan
 
 def add_missing_secret_names(
     view: ClusterView, known: Versioned[H] | None, key: str, secrets: Mapping[str, Secret]
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Add placeholders for the secrets of an object created from the history or from a configuration file.
 
     Neither contains secret values, so an administrator must set them. `key` is the object's store key.
@@ -122,12 +122,12 @@ def add_missing_secret_names(
             "secret_missing",
             where=renewed.name,
             secret=describe_secret(renewed, name),
-            command=how_to_set(view, renewed, name),
+            command=set_secret_command(view, renewed, name),
         )
         for name in secrets
     ]
     result = ChangeResult(id=key.rpartition("/")[2], name=renewed.name, warnings=tuple(warnings))
-    return Change((guard(key, known),), (put(key, renewed),), result)
+    return Transaction((guard(key, known),), (put(key, renewed),), result)
 
 
 def decrypt_secrets(device: AlertReceiver | FenceDevice, keys: SecretKeys) -> dict[str, str]:
@@ -138,7 +138,7 @@ def decrypt_secrets(device: AlertReceiver | FenceDevice, keys: SecretKeys) -> di
     made = {}
     for name, secret in device.secrets.items():
         try:
-            made[name] = str(keys.open(secret, place_of(device, name)))
+            made[name] = str(keys.open(secret, secret_binding(device, name)))
         except CannotOpen as problem:
             raise CannotOpen(f"{describe_secret(device, name)} cannot be read: {problem}") from problem
         if not made[name].isprintable():  # a restored value can contain anything, but a fence agent reads one line
@@ -146,16 +146,16 @@ def decrypt_secrets(device: AlertReceiver | FenceDevice, keys: SecretKeys) -> di
     return made
 
 
-def is_same_secret(current: Secret | None, value: PropertyValue, place: str, keys: SecretKeys) -> bool:
+def is_same_secret(current: Secret | None, value: PropertyValue, binding: str, keys: SecretKeys) -> bool:
     """Return True if the secret is already set to this value."""
     try:
-        return current is not None and keys.open(current, place) == value
+        return current is not None and keys.open(current, binding) == value
     except CannotOpen:
         return False
 
 
-def _encrypt(keys: SecretKeys, value: PropertyValue, place: str, set_by: str) -> Secret:
+def _encrypt(keys: SecretKeys, value: PropertyValue, binding: str, set_by: str) -> Secret:
     try:
-        return keys.seal(value, place, set_by)
+        return keys.seal(value, binding, set_by)
     except CannotOpen as problem:
         raise Refused([error("secret_keys_unusable", where="secrets", why=problem)]) from problem

@@ -44,7 +44,7 @@ _CLASSES: Final[tuple[tuple[str, str, type[Value]], ...]] = (
 )
 
 
-def class_of(key: str) -> tuple[str, type[Value]] | None:
+def spec_class_of(key: str) -> tuple[str, type[Value]] | None:
     """Return the kind and class of the spec that is stored under this key, or None if it is not a spec key."""
     found = (entry for entry in _CLASSES if key == entry[0] or (entry[0].endswith("/") and key.startswith(entry[0])))
     return next(((kind, form) for _, kind, form in found), None)
@@ -89,9 +89,9 @@ def cached_plain_spec(view: ClusterView, key: str) -> Plain | None:
     return to_plain(known.record) if known is not None else None
 
 
-def record_of(key: str, value: Plain) -> Value:
+def from_plain(key: str, value: Plain) -> Value:
     """Convert a plain dict back into the record for this key. Raises Damaged if it is invalid."""
-    found = class_of(key)
+    found = spec_class_of(key)
     assert found is not None, key
     return decode(encode(value), found[1], key)
 
@@ -103,7 +103,7 @@ def flatten(key: str, value: Plain | None) -> dict[str, Any]:
     """
     if value is None:
         return {}
-    record = record_of(key, value)
+    record = from_plain(key, value)
     made: dict[str, Any] = {}
     for name in record.__struct_fields__:
         content: Any = decode(encode(getattr(record, name)), object)
@@ -124,7 +124,7 @@ def object_change(view: ClusterView, key: str, before: Plain | None, after: Plai
 
     Other objects in the diff are shown under their current names.
     """
-    found = class_of(key)
+    found = spec_class_of(key)
     if found is None or before == after:
         return None
     old, new = flatten(key, before), flatten(key, after)
@@ -134,8 +134,8 @@ def object_change(view: ClusterView, key: str, before: Plain | None, after: Plai
         for name in changed_fields(old, new)
         if action == "changed" or (old or new).get(name) not in ("", [], None)
     )
-    record = record_of(key, after or before or {}) if key.startswith(keys.SPEC_RESOURCE) else None
-    name = view.resource_name(record) if isinstance(record, ResourceSpec) else title(key, before, after)
+    record = from_plain(key, after or before or {}) if key.startswith(keys.SPEC_RESOURCE) else None
+    name = view.resource_name(record) if isinstance(record, ResourceSpec) else spec_name(key, before, after)
     return ObjectChange(action=action, kind=found[0], name=name, key=key, fields=fields)
 
 
@@ -155,7 +155,7 @@ def _field_change(view: ClusterView, field: str, before: Any, after: Any) -> Fie
     return FieldChange(field=field, before=_with_names(view, field, before), after=_with_names(view, field, after))
 
 
-def title(key: str, before: Plain | None, after: Plain | None) -> str:
+def spec_name(key: str, before: Plain | None, after: Plain | None) -> str:
     """Return the name of an object. If the object was renamed, return its new name."""
     return str((after or before or {}).get("name") or key.rpartition("/")[2])
 

@@ -10,7 +10,7 @@ from collections.abc import Iterable
 
 from quorate.control.execution.context import Context
 from quorate.control.execution.group_state import assignment_of, resource_status
-from quorate.control.execution.resource_types import TypeNotRead
+from quorate.control.execution.resource_types import TypeNotLoaded
 from quorate.control.execution.wait import Condition, Outcome, wait_for
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.health_check import check_result, check_warnings
@@ -29,7 +29,7 @@ The clock skew between nodes is much smaller than this."""
 NEW_CHECK_S = 6.0
 """How long a command waits for a health check that has never passed. By default, one attempt takes at most 5 s."""
 
-Starts = dict[str, tuple[int, float]]
+RecentStarts = dict[str, tuple[int, float]]
 """The resources whose program could still exit early, each with its assignment number and the time at which it came
 online."""
 
@@ -56,7 +56,7 @@ async def wait_until_steady(
         if outcome != "done" or not starts:
             return outcome
 
-        def check(view: ClusterView, same: Starts = starts) -> Outcome:
+        def check(view: ClusterView, same: RecentStarts = starts) -> Outcome:
             still_runs = condition(view) == "done" and same.items() <= _recent_starts(context, view, started).items()
             return "pending" if still_runs else "failed"
 
@@ -65,7 +65,7 @@ async def wait_until_steady(
             return "done" if left_s >= STEADY_S and not context.changes.closed else "pending"
 
 
-async def try_new_checks(context: Context, changed: str, timeout_s: float, *, until_passed: bool) -> list[Problem]:
+async def wait_for_new_checks(context: Context, changed: str, timeout_s: float, *, until_passed: bool) -> list[Problem]:
     """Wait briefly for the health checks of a group or resource that have never passed. Return a warning for each.
 
     The wait ends with the first result of each check, or with its first success if `until_passed` is True.
@@ -92,9 +92,9 @@ def _members(view: ClusterView, group_or_resource: str) -> Iterable[ResourceSpec
     return [resource.record] if resource is not None else view.resources_of.get(group_or_resource, {}).values()
 
 
-def _recent_starts(context: Context, view: ClusterView, started: str) -> Starts:
+def _recent_starts(context: Context, view: ClusterView, started: str) -> RecentStarts:
     """Return the resources that run a program and came online recently."""
-    found: Starts = {}
+    found: RecentStarts = {}
     for spec in _members(view, started):
         status, assignment = resource_status(view, spec), assignment_of(view, spec.group)
         recent = status.state == "online" and context.wall_time_s() - status.changed_at_s < RECENT_START_S
@@ -107,6 +107,6 @@ def _may_exit(context: Context, spec: ResourceSpec) -> bool:
     """Return True if the resource runs a program, which can exit by itself, unlike an address."""
     try:
         manifest = context.types.find(spec.type)
-    except TypeNotRead:  # the change is committed, so the request cannot be retried
+    except TypeNotLoaded:  # the change is committed, so the request cannot be retried
         return True
     return manifest is None or "process" in manifest.handle_kinds

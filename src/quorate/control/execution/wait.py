@@ -71,7 +71,7 @@ async def wait_for(context: Context, condition: Condition, timeout_s: float, rev
     return outcome
 
 
-async def wait_until_silent(context: Context, node: int, timeout_s: float) -> Outcome:
+async def wait_for_heartbeats_to_stop(context: Context, node: int, timeout_s: float) -> Outcome:
     """Wait until the node's sentinel stops sending heartbeats.
 
     The sentinel is the last process of a node to exit.
@@ -87,13 +87,13 @@ async def wait_until_silent(context: Context, node: int, timeout_s: float) -> Ou
         return "pending"
 
 
-def group_online(group: str, target: int = 0, move: str = "") -> Condition:
+def until_group_online(group: str, target: int = 0, move: str = "") -> Condition:
     """Return a condition that is met when every resource of the group that should be online is online.
 
     With `target`, the group must also have moved to this node. The condition fails if the owner gave up and no other
     node takes the group, or if the group was stopped again.
     """
-    moved = group_moved(group, move, target.__eq__)
+    moved = until_group_moved(group, move, target.__eq__)
 
     def check(view: ClusterView) -> Outcome:
         stored = stored_id(group)
@@ -105,7 +105,7 @@ def group_online(group: str, target: int = 0, move: str = "") -> Condition:
             return moved(view)
         if is_in_desired_state(view, group):
             return "done"
-        return "failed" if _has_failed_for_good(view, group) else "pending"
+        return "failed" if _has_failed_permanently(view, group) else "pending"
 
     return check
 
@@ -124,12 +124,12 @@ def _instances_online(view: ClusterView, group: str) -> Outcome:
     return "done" if is_enough or ("works" in found and "failed" not in found) else "failed"
 
 
-def core_group_online(restart: str) -> Condition:
+def until_core_group_online(restart: str) -> Condition:
     """Return a condition that is met when the cluster address is online.
 
     `restart` is the id of the request that restarts the address after a change, or "" if there is none.
     """
-    restarted, online = resource_failed(CORE_ADDRESS, restart), group_online(CORE_GROUP)
+    restarted, online = until_resource_failed(CORE_ADDRESS, restart), until_group_online(CORE_GROUP)
 
     def check(view: ClusterView) -> Outcome:
         outcome: Outcome = restarted(view) if restart else "done"
@@ -138,9 +138,9 @@ def core_group_online(restart: str) -> Condition:
     return check
 
 
-def group_as_desired(view: ClusterView, group: str) -> Condition:
+def until_desired_state(view: ClusterView, group: str) -> Condition:
     """Return a condition that is met when a group reaches the state that is currently desired."""
-    return group_online(group) if view.intent(group).persistent_state else group_offline(group)
+    return until_group_online(group) if view.intent(group).persistent_state else until_group_offline(group)
 
 
 def all_of(conditions: Sequence[Condition]) -> Condition:
@@ -153,7 +153,7 @@ def all_of(conditions: Sequence[Condition]) -> Condition:
     return check
 
 
-def group_offline(group: str) -> Condition:
+def until_group_offline(group: str) -> Condition:
     """Return a condition that is met when nothing of the group is running.
 
     The condition fails if a resource does not stop, and its `stop_failure_action` is `hold`.
@@ -177,7 +177,7 @@ def _is_stop_blocked(view: ClusterView, group: str) -> bool:
     return any(member.stop_failure_action == "hold" for member in stuck)
 
 
-def group_moved(group: str, move: str, is_target: Callable[[int], bool]) -> Condition:
+def until_group_moved(group: str, move: str, is_target: Callable[[int], bool]) -> Condition:
     """Return a condition that is met when a move has finished and the group is on an expected node.
 
     `is_target` says whether a node is expected. The condition fails if the group ends up on another node.
@@ -191,12 +191,12 @@ def group_moved(group: str, move: str, is_target: Callable[[int], bool]) -> Cond
             return "failed" if assignment.phase == "stop" and _is_stop_blocked(view, group) else "pending"
         if is_in_desired_state(view, group):
             return "done" if is_target(assignment.owner) else "failed"
-        return "failed" if _has_failed_for_good(view, group) else "pending"
+        return "failed" if _has_failed_permanently(view, group) else "pending"
 
     return check
 
 
-def resource_online(resource: str) -> Condition:
+def until_resource_online(resource: str) -> Condition:
     """Return a condition that is met when the resource is online. It fails if the owner gives up."""
 
     def check(view: ClusterView) -> Outcome:
@@ -209,14 +209,14 @@ def resource_online(resource: str) -> Condition:
             return "done"
         return (
             "failed"
-            if is_failure_ignored(view, known.record) or _has_failed_for_good(view, known.record.group)
+            if is_failure_ignored(view, known.record) or _has_failed_permanently(view, known.record.group)
             else "pending"
         )
 
     return check
 
 
-def resource_offline(resource: str) -> Condition:
+def until_resource_offline(resource: str) -> Condition:
     """Return a condition that is met when nothing of the resource is running."""
 
     def check(view: ClusterView) -> Outcome:
@@ -229,7 +229,7 @@ def resource_offline(resource: str) -> Condition:
     return check
 
 
-def resource_failed(resource: str, request: str) -> Condition:
+def until_resource_failed(resource: str, request: str) -> Condition:
     """Return a condition that is met when the owner has marked the resource as failed.
 
     The reaction, such as a restart or failover, may still be in progress then.
@@ -248,7 +248,7 @@ def resource_failed(resource: str, request: str) -> Condition:
     return check
 
 
-def resource_maintained(resource: str, *, on: bool) -> Condition:
+def until_resource_maintenance(resource: str, *, on: bool) -> Condition:
     """Return a condition that is met when the resource has entered or left maintenance.
 
     During maintenance, the resource host ignores the resource's health checks. The condition fails if the resource is
@@ -267,7 +267,7 @@ def resource_maintained(resource: str, *, on: bool) -> Condition:
     return check
 
 
-def node_drained(node: int) -> Condition:
+def until_node_drained(node: int) -> Condition:
     """Return a condition that is met when the node no longer owns any group.
 
     The condition fails if groups remain that no other node can take.
@@ -303,7 +303,7 @@ def groups_of(view: ClusterView, node: int) -> list[str]:
     return [group for group, known in view.assignments.items() if known.record.owner == node and group in view.groups]
 
 
-def node_evicted(node: int) -> Condition:
+def until_node_evicted(node: int) -> Condition:
     """Return a condition that is met when the node has been removed from the cluster.
 
     The condition fails if the eviction is blocked by something that will not resolve itself.
@@ -322,7 +322,7 @@ def node_evicted(node: int) -> Condition:
     return check
 
 
-def node_vote_removed(node: int) -> Condition:
+def until_vote_removed(node: int) -> Condition:
     """Return a condition that is met when a node with weight 0 has lost its vote.
 
     For any other weight it is met immediately: such a node gets its vote when the voting rules allow it.
@@ -338,12 +338,12 @@ def node_vote_removed(node: int) -> Condition:
     return check
 
 
-def node_stopped(node: int) -> Condition:
+def until_node_stopped(node: int) -> Condition:
     """Return a condition that is met when the node has left the cluster."""
     return lambda view: "pending" if node in view.authority.up() else "done"
 
 
-def node_restarted(node: int, previous: str) -> Condition:
+def until_node_restarted(node: int, previous: str) -> Condition:
     """Return a condition that is met when the node is up again, with an incarnation other than `previous`.
 
     A node can also get a new incarnation before it stops. Only its next start clears the stop request.
@@ -357,10 +357,10 @@ def node_restarted(node: int, previous: str) -> Condition:
     return check
 
 
-def _has_failed_for_good(view: ClusterView, group: str) -> bool:
+def _has_failed_permanently(view: ClusterView, group: str) -> bool:
     """Return True if a resource that should be online has failed permanently, and the group stays on its node."""
     if instances := view.instances.get(group):
-        return all(_has_failed_for_good(view, instance) for instance in instances.values())
+        return all(_has_failed_permanently(view, instance) for instance in instances.values())
     assignment = assignment_of(view, group)
     if assignment is None or assignment.is_moving or group not in view.groups:
         return False
@@ -417,6 +417,6 @@ def votes_settled(view: ClusterView) -> bool:
     return not view.authority.pending_voters and wanted == bool(spec.votes) and nodes and record_settled(view)
 
 
-def quorum_settled() -> Condition:
+def until_quorum_settled() -> Condition:
     """Return a condition that is met when no change of votes is in progress and exactly the right nodes vote."""
     return lambda view: "done" if votes_settled(view) else "pending"

@@ -8,7 +8,7 @@ from typing import Any, Final, cast
 
 from quorate.control.execution.access import Caller, Role
 from quorate.control.execution.context import Context
-from quorate.control.execution.read_context import ContextCopy, copy_context, utc_text
+from quorate.control.execution.read_context import ContextCopy, copy_context, format_rfc3339
 from quorate.core.authority.messages import Report
 from quorate.model.base import LocalValue
 from quorate.model.records import Snapshot
@@ -62,7 +62,7 @@ class _WorkerContext(ContextCopy, kw_only=True):
         return self._report
 
     def wall_time(self) -> str:
-        return utc_text(self.wall_time_s(), "milliseconds")
+        return format_rfc3339(self.wall_time_s(), "milliseconds")
 
     def entropy(self, count_bytes: int) -> bytes:
         return self._ids.randbytes(count_bytes)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, put
 from quorate.control.execution.group_state import assignment_of, is_group_offline
 from quorate.control.execution.lookup import find_group, find_node, guard_intent, require
 from quorate.control.execution.wait import Condition, Outcome
@@ -33,7 +33,7 @@ def database_of(view: ClusterView, name: str) -> ResourceSpec:
     return spec
 
 
-def own_history(view: ClusterView, spec: ResourceSpec) -> tuple[str, int]:
+def data_lineage(view: ClusterView, spec: ResourceSpec) -> tuple[str, int]:
     """Return the type's identifier for the data of a resource, and the highest generation that they have reached."""
     if (known := view.replication.get(spec.id)) is None:
         return "", 0
@@ -45,7 +45,7 @@ def own_history(view: ClusterView, spec: ResourceSpec) -> tuple[str, int]:
 
 def adopt_data(
     view: ClusterView, name: str, request: AdoptionRequest, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Adopt the data on one node. All other replicas are rebuilt from them when the group starts."""
     spec, problems = database_of(view, name), list[Problem]()
     group, node = view.groups[spec.group].record, find_node(view, request.node, problems)
@@ -71,7 +71,7 @@ def adopt_data(
         guard_intent(view, group.id),
         guard(place, known),
     )
-    change = Change(guards, (put(place, record),), ChangeResult(id=group.id, name=group.name))
+    change = Transaction(guards, (put(place, record),), ChangeResult(id=group.id, name=group.name))
     source = f" in {request.folder}" if request.folder else ""
     return audited(change, change_context, "adopt", "group", f"the data{source} on {node.name} replace all others")
 
@@ -97,7 +97,7 @@ def _is_stopped(view: ClusterView, group: str) -> bool:
     return is_group_offline(view, group) or (is_lost and not wants_online(view.intent(group)))
 
 
-def data_adopted(first: ClusterView, done: ChangeResult) -> Condition:
+def until_data_adopted(first: ClusterView, done: ChangeResult) -> Condition:
     """Return a condition that is met when the chosen node has the data and the group.
 
     It fails if the node reports a new problem.

@@ -10,7 +10,7 @@ import posixpath
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete
 from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_resource, require
 from quorate.control.groups.writes import change_resource_spec
@@ -56,7 +56,7 @@ _QUORATE_PATHS: Final = ("/etc/quorate", "/var/lib/quorate", "/run/quorate", "/v
 
 def add_checkpoint(
     view: ClusterView, name: str, request: NewCheckpoint, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Add a checkpoint: a file or directory that is replicated to whichever node runs the resource.
 
     The cluster saves it as soon as the resource is online.
@@ -71,7 +71,9 @@ def add_checkpoint(
     return audited(change, change_context, "checkpoint", "resource", f"+ {request.path}")
 
 
-def remove_checkpoint(view: ClusterView, name: str, path: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def remove_checkpoint(
+    view: ClusterView, name: str, path: str, change_context: ChangeContext
+) -> Transaction[ChangeResult]:
     """Remove a checkpoint. The file or directory stays on its node, but its saved content is deleted from the store."""
     spec = require(find_resource, view, name)
     found = next((known for known in spec.checkpoints if path in {known.path, known.id}), None)
@@ -81,7 +83,7 @@ def remove_checkpoint(view: ClusterView, name: str, path: str, change_context: C
             [error("checkpoint_unknown", where="path", resource=view.resource_name(spec), path=path, checkpoints=there)]
         )
     left = tuple(known for known in spec.checkpoints if known is not found)
-    deletions = saved_data_deletions(view, spec.id, [found])
+    deletions = checkpoint_deletions(view, spec.id, [found])
     change = change_resource_spec(view, replace(spec, checkpoints=left), writes=deletions)
     return audited(change, change_context, "checkpoint", "resource", f"- {found.path}")
 
@@ -136,10 +138,10 @@ def resource_data_deletions(view: ClusterView, spec: ResourceSpec) -> tuple[Writ
     writes: list[Write] = [delete(keys.STORED_VALUES + spec.id)]
     writes += [delete(keys.REPLICATION + spec.id)] if spec.id in view.replication else []
     writes += [delete(keys.status_replica(node, spec.id)) for node in view.replicas.get(spec.id, {})]
-    return (*writes, *saved_data_deletions(view, spec.id, spec.checkpoints))
+    return (*writes, *checkpoint_deletions(view, spec.id, spec.checkpoints))
 
 
-def saved_data_deletions(view: ClusterView, resource: str, checkpoints: Iterable[Checkpoint]) -> tuple[Write, ...]:
+def checkpoint_deletions(view: ClusterView, resource: str, checkpoints: Iterable[Checkpoint]) -> tuple[Write, ...]:
     """Return the writes that delete all saved data of these checkpoints (K-4)."""
     writes: list[Write] = []
     for known in checkpoints:

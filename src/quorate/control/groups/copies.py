@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
 from quorate.control.execution.lookup import guard_group, guard_intent
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import health_of, is_clone_instance
@@ -19,7 +19,9 @@ from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpe
 from quorate.model.shown_text import listed
 
 
-def start_instance(view: ClusterView, group: GroupSpec, node: NodeSpec, context: ChangeContext) -> Change[ChangeResult]:
+def start_instance(
+    view: ClusterView, group: GroupSpec, node: NodeSpec, context: ChangeContext
+) -> Transaction[ChangeResult]:
     """Allow an instance on this node again, and reset the failure counts.
 
     If the group is stopped, only this instance starts.
@@ -44,7 +46,9 @@ def start_instance(view: ClusterView, group: GroupSpec, node: NodeSpec, context:
     return _change(view, group, instance, wanted, context, "online")
 
 
-def stop_instance(view: ClusterView, group: GroupSpec, node: NodeSpec, context: ChangeContext) -> Change[ChangeResult]:
+def stop_instance(
+    view: ClusterView, group: GroupSpec, node: NodeSpec, context: ChangeContext
+) -> Transaction[ChangeResult]:
     """Stop the instance on one node, after the groups that need it have left. It stays stopped until requested."""
     intent, instance = view.intent(group.id), instance_id(group.id, node.node)
     if node.node in intent.stopped_on or not wants_online(intent):
@@ -55,15 +59,15 @@ def stop_instance(view: ClusterView, group: GroupSpec, node: NodeSpec, context: 
 
 def _change(
     view: ClusterView, group: GroupSpec, instance: str, intent: GroupIntent, context: ChangeContext, verb: str
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     guards = (guard_group(view, group.id), guard_intent(view, group.id))
-    change = Change(
+    change = Transaction(
         guards, (put(keys.INTENT_GROUP + group.id, intent),), ChangeResult(id=instance, name=view.group_name(instance))
     )
     return audited(change, context, verb, "group")
 
 
-def needed_problems(view: ClusterView, group: GroupSpec, name: str) -> list[Problem]:
+def clone_needed_problems(view: ClusterView, group: GroupSpec, name: str) -> list[Problem]:
     """Return a problem if groups that should be online need this cloned group. `name` is what is being stopped."""
     names = [
         spec.name

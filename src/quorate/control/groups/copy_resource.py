@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from uuid import UUID, uuid5
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, put
-from quorate.control.execution.combine import CombinedChange
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, put
+from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.lookup import find_group, find_resource, guard_intent
 from quorate.control.execution.node_values import with_known_nodes, with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
@@ -33,7 +33,7 @@ from quorate.schema.resources import CopyRequest, NewCheckpoint, NewResource
 
 def copy_resource(
     view: ClusterView, name: str, request: CopyRequest, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Copy a resource, and its dependencies if the copy cannot share them. Raises Refused with every problem."""
     problems: list[Problem] = []
     spec = find_resource(view, name, problems)
@@ -47,7 +47,7 @@ def copy_resource(
     made = {one.id: str(uuid5(UUID(change_context.id), one.id)) for one in copied_providers} | {
         spec.id: change_context.id
     }
-    combined = CombinedChange(view)
+    combined = TransactionBuilder(view)
     taken = {request.name.casefold(), *(one.name.casefold() for one in view.resources_of.get(target, {}).values())}
     warnings = list[Problem]()
     for one in (*copied_providers, spec):
@@ -86,7 +86,7 @@ def copy_resource(
         raise Refused(problems)
     _keep_offline(combined, view, target, list(made.values()))
     shown = combined.view.resource_name(combined.view.resources[change_context.id].record)
-    change = combined.change(ChangeResult(id=change_context.id, name=shown, warnings=tuple(dict.fromkeys(warnings))))
+    change = combined.build(ChangeResult(id=change_context.id, name=shown, warnings=tuple(dict.fromkeys(warnings))))
     with_it = f", with {', '.join(one.name for one in copied_providers)}" if copied_providers else ""
     return audited(change, change_context, "copy", "resource", f"of {combined.view.resource_name(spec)}{with_it}")
 
@@ -146,11 +146,11 @@ def _new_resource(
     )
 
 
-def _keep_offline(combined: CombinedChange, view: ClusterView, target: str, made: list[str]) -> None:
+def _keep_offline(combined: TransactionBuilder, view: ClusterView, target: str, made: list[str]) -> None:
     """Keep the copies offline. In a group that should be online, a new resource would start immediately."""
     intent = view.intent(target)
     if intent.persistent_state:
         states = {**intent.own_states, **dict.fromkeys(made, False)}
         written = put(keys.INTENT_GROUP + target, replace(intent, own_states=states))
         guards = (guard_intent(view, target),)
-        combined.add(Change(guards, (written,), ChangeResult(id=target, name="")))
+        combined.add(Transaction(guards, (written,), ChangeResult(id=target, name="")))

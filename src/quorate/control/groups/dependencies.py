@@ -17,7 +17,7 @@ from quorate.model.resources.dependency import Expression, find_cycle, format_de
 from quorate.model.resources.workload import ResourceSpec
 
 
-def read_dependency(
+def resolve_dependency(
     view: ClusterView, text: str, group: str, resource: str, resource_name: str, problems: list[Problem]
 ) -> Expression:
     """Parse a dependency expression, and return it with ids instead of names.
@@ -44,7 +44,7 @@ def _ids_by_name(view: ClusterView, members: Iterable[ResourceSpec]) -> dict[str
     return {name.casefold(): one.id for one in members for name in (one.name, view.full_name(one), one.id)}
 
 
-def read_start_order(
+def resolve_start_order(
     view: ClusterView, names: tuple[str, ...], group: str, resource: str, problems: list[Problem]
 ) -> tuple[str, ...]:
     """Return the ids of the resources after which this resource starts.

@@ -6,7 +6,7 @@ expression.
 
 from __future__ import annotations
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.group_state import resource_status, shown_status
 from quorate.control.execution.lookup import find_group, find_resource, require
 from quorate.control.execution.read_context import ReadContext
@@ -29,7 +29,7 @@ from quorate.schema.resources import ResourceChange
 
 def add_dependency(
     view: ClusterView, name: str, request: DependencyRequest, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Add one resource to the dependencies of another."""
     spec, other = _both(view, name, request.on)
     if other.id in providers(spec.depends_on):
@@ -42,7 +42,7 @@ def add_dependency(
 
 def remove_dependency(
     view: ClusterView, name: str, request: DependencyRequest, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Remove the dependency of a resource on another resource, wherever the other resource occurs in the expression."""
     spec, other = _both(view, name, request.on)
     if other.id not in providers(spec.depends_on):

@@ -17,21 +17,21 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.workload import ResourceSpec
 from quorate.model.shown_text import counted
 
-NODE_LISTS: Final = ("asynchronous_nodes", "never_primary_nodes")
-_OF_COMMITS: Final = {"synchronous_standbys": 1, "required_standbys": 0, "asynchronous_nodes": ()}
+NODE_LIST_PROPERTIES: Final = ("asynchronous_nodes", "never_primary_nodes")
+_COMMIT_DEFAULTS: Final = {"synchronous_standbys": 1, "required_standbys": 0, "asynchronous_nodes": ()}
 """The properties that say which replicas a commit waits for, with their defaults."""
-_DEFAULTS: Final = {**_OF_COMMITS, "never_primary_nodes": ()}
+_DEFAULTS: Final = {**_COMMIT_DEFAULTS, "never_primary_nodes": ()}
 _DECIDING: Final = (*_DEFAULTS, "standbys", "possible_owners")
 
 
-def combination_problems(manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
+def unsatisfiable_problems(manifest: Manifest, spec: ResourceSpec) -> list[Problem]:
     """Return the problems with durability settings that no cluster could satisfy, whatever its nodes."""
     if not manifest.is_replicated:
         return []
     if not manifest.keeps_acknowledged_changes:
         return [
             error("commits_cannot_wait", where=f"common.{name}", type=manifest.name, property=name)
-            for name, default in _OF_COMMITS.items()
+            for name, default in _COMMIT_DEFAULTS.items()
             if getattr(spec, name) != default
         ]
     if manifest.is_pair:
@@ -63,11 +63,11 @@ def durability_problems(
     """Validate the durability settings of a new or changed resource against this cluster."""
     if before is not None and all(getattr(before, name) == getattr(spec, name) for name in _DECIDING):
         return []
-    problems = combination_problems(manifest, spec)
+    problems = unsatisfiable_problems(manifest, spec)
     if not manifest.is_replicated:
         return problems
     names = [known.record.name for known in view.nodes.values()]
-    for field in NODE_LISTS:
+    for field in NODE_LIST_PROPERTIES:
         accepted = {name.casefold() for name in (*names, *getattr(before, field, ()))}  # also of evicted nodes
         unknown = (name for name in getattr(spec, field) if name.casefold() not in accepted)
         problems += [unknown_name("node", name, names, f"common.{field}") for name in unknown]
@@ -97,7 +97,7 @@ def with_renamed_node(view: ClusterView, previous: str, name: str) -> Iterator[R
     for known in view.resources.values():
         lists: dict[str, Any] = {
             field: tuple(name if one.casefold() == previous.casefold() else one for one in getattr(known.record, field))
-            for field in NODE_LISTS
+            for field in NODE_LIST_PROPERTIES
         }
         if (changed := replace(known.record, **lists)) != known.record:
             yield changed

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Final
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
-from quorate.control.execution.group_state import assignment_of, is_group_offline, state_of
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
+from quorate.control.execution.group_state import assignment_of, is_group_offline, state_of_group
 from quorate.control.execution.lookup import (
     find_group,
     find_nodes,
@@ -18,9 +18,9 @@ from quorate.control.execution.lookup import (
     parse_instance_name,
     require,
 )
-from quorate.control.execution.names import name_keys, name_problems, name_taken, unknown_name
+from quorate.control.execution.names import name_problems, name_taken, rename_index_entry, unknown_name
 from quorate.control.groups.checkpoints import resource_data_deletions
-from quorate.control.groups.copies import needed_problems, start_instance, stop_instance
+from quorate.control.groups.copies import clone_needed_problems, start_instance, stop_instance
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.placement_warnings import placement_warnings
 from quorate.control.groups.requirements import (
@@ -57,10 +57,10 @@ REPORTED_ELSEWHERE: Final = EMPTYING_REASONS | INSTANCE_CODES | {"node_in_mainte
 
 A node that is down or stopping loses the group anyway, `maintenance_problems` reports maintenance, and a group waits
 for a clone instance that it needs."""
-FAILBACK = {"prevent": 0, "immediate": 1}
+FAILBACK_TYPES = {"prevent": 0, "immediate": 1}
 
 
-def create_group(view: ClusterView, request: NewGroup, change_context: ChangeContext) -> Change[ChangeResult]:
+def create_group(view: ClusterView, request: NewGroup, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Create a group that has no resources yet and is offline."""
     problems = name_problems(request.name, "name")
     if view.find(view.groups, request.name) is not None:
@@ -72,17 +72,17 @@ def create_group(view: ClusterView, request: NewGroup, change_context: ChangeCon
     if preferred and "preferred_owners" in values:
         problems.append(error("property_given_twice", where="preferred_owners", property="preferred_owners"))
     if request.failback:
-        if request.failback not in FAILBACK:
-            value, choices = quoted(request.failback), ", ".join(FAILBACK)
+        if request.failback not in FAILBACK_TYPES:
+            value, choices = quoted(request.failback), ", ".join(FAILBACK_TYPES)
             problems.append(
                 error("property_choice", where="failback", property="failback", value=value, choices=choices)
             )
-        fields["auto_failback_type"] = FAILBACK.get(request.failback, 0)
+        fields["auto_failback_type"] = FAILBACK_TYPES.get(request.failback, 0)
     if problems:
         raise Refused(problems)
     spec = replace(GroupSpec(id=change_context.id, name=request.name, preferred_owners=preferred), **fields)
     name_key = keys.name("group", request.name)
-    change = Change(
+    change = Transaction(
         guards=(guard(keys.SPEC_GROUP + spec.id, None), guard(name_key, None)),
         writes=(put(keys.SPEC_GROUP + spec.id, spec), Put(name_key, spec.id.encode())),
         result=ChangeResult(id=spec.id, name=spec.name, warnings=placement_warnings(view, spec)),
@@ -92,7 +92,7 @@ def create_group(view: ClusterView, request: NewGroup, change_context: ChangeCon
 
 def change_group(
     view: ClusterView, name: str, request: PropertyChange, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Set common properties of a group. A list, such as the preferred owners, is replaced completely."""
     problems: list[Problem] = []
     spec = find_group(view, name, problems)
@@ -111,7 +111,7 @@ def change_group(
     warnings = placement_warnings(view, changed)
     if changed.is_cloned != spec.is_cloned and wants_online(view.intent(spec.id)):
         warnings += (warning("copies_restart_group", where="properties.copies", group=spec.name),)
-    change = Change(
+    change = Transaction(
         guards=(guard_group(view, spec.id), *_owner_guards(view, spec.id)),
         writes=(put(keys.SPEC_GROUP + spec.id, changed),),
         result=ChangeResult(id=spec.id, name=spec.name, warnings=warnings),
@@ -148,13 +148,13 @@ def _owner_guards(view: ClusterView, group: str) -> tuple[Guard, ...]:
 
 def delete_group(
     view: ClusterView, name: str, change_context: ChangeContext, *, with_resources: bool = False
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Delete a group that is offline and has no resources. With `with_resources`, delete its resources, too."""
     problems: list[Problem] = []
     spec = require(find_group, view, name)
     members = view.resources_of.get(spec.id, {})
     if not is_group_offline(view, spec.id):
-        state = readable(state_of(view, spec.id))
+        state = readable(state_of_group(view, spec.id))
         wanted = "online" if wants_online(view.intent(spec.id)) else "offline"
         problems.append(error("group_not_offline", where="group", group=spec.name, state=state, desired_state=wanted))
     if members and not with_resources:
@@ -187,30 +187,30 @@ def delete_group(
             guards.append(guard(key, known_set))
             smaller_sets.append(put(key, replace(known_set.record, groups=tuple(g for g in groups if g != spec.id))))
     writes = (*(delete(key) for key in deleted_keys), *saved, *smaller_sets)
-    change = Change(tuple(guards), writes, ChangeResult(id=spec.id, name=spec.name))
+    change = Transaction(tuple(guards), writes, ChangeResult(id=spec.id, name=spec.name))
     return audited(change, change_context, "delete", "group")
 
 
-def group_online(
+def start_group(
     view: ClusterView,
     name: str,
     change_context: ChangeContext,
     *,
     ignore_locked: bool = False,
     ignore_start_order: bool = False,
-    on_present_owner: bool = True,
+    on_current_owner: bool = True,
     accept_loss: bool = False,
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Start the group with all its resources, and reset its failure counts.
 
     With `ignore_start_order`, the group does not wait for dependencies or the start order (behaviours 03 §10.2, 0x08).
-    With `on_present_owner`, it starts on its current owner, or moves to the best other node if a rule forbids that.
+    With `on_current_owner`, it starts on its current owner, or moves to the best other node if a rule forbids that.
     With `accept_loss`, it continues without its missing replicas.
     """
     instance = parse_instance_name(view, name)
     spec = instance[0] if instance is not None else require(find_group, view, name)
-    move = _move_to_other_node(view, spec, change_context) if on_present_owner else None
-    problems = owner_problems(view, spec) if on_present_owner and move is None else []
+    move = _move_to_other_node(view, spec, change_context) if on_current_owner else None
+    problems = owner_problems(view, spec) if on_current_owner and move is None else []
     problems += maintenance_problems(view, spec, change_context.at_s)
     for resource in view.resources_of.get(spec.id, {}).values():
         problems += online_problems(view, resource, change_context.types)
@@ -222,7 +222,7 @@ def group_online(
         return start_instance(view, *instance, change_context)
     intent = view.intent(spec.id)
     is_whole = not intent.stopped_on and len(working_nodes(view, spec.id)) == len(view.instances.get(spec.id, ()))
-    if intent.persistent_state and not intent.own_states and state_of(view, spec.id) == "online" and is_whole:
+    if intent.persistent_state and not intent.own_states and state_of_group(view, spec.id) == "online" and is_whole:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     wanted = replace(
         intent,
@@ -283,9 +283,9 @@ def owner_problems(view: ClusterView, spec: GroupSpec) -> list[Problem]:
     return [error("owner_cannot", where="group", group=spec.name, node=node, reason=reason)]
 
 
-def group_offline(
+def stop_group(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False, force: bool = False
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Stop a group or one clone instance, and cancel a move of the group that has not started.
 
     With `force`, a cloned group stops even if other groups need it.
@@ -297,14 +297,16 @@ def group_offline(
     if not wants_online(intent) and intent.move is None:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     problems = [] if ignore_locked else group_locked_problems(view, spec.id)
-    problems += [] if force else needed_problems(view, spec, spec.name)
+    problems += [] if force else clone_needed_problems(view, spec, spec.name)
     if problems:
         raise Refused(problems)
     wanted = replace(intent, persistent_state=False, own_states={}, stopped_on=(), move=None, resource_maintenance={})
     return change_group_intent(view, spec, wanted, change_context, "offline")
 
 
-def rename_group(view: ClusterView, name: str, request: NewName, change_context: ChangeContext) -> Change[ChangeResult]:
+def rename_group(
+    view: ClusterView, name: str, request: NewName, change_context: ChangeContext
+) -> Transaction[ChangeResult]:
     """Rename a group. Running resources are not affected."""
     problems: list[Problem] = []
     spec = find_group(view, name, problems)
@@ -316,7 +318,7 @@ def rename_group(view: ClusterView, name: str, request: NewName, change_context:
         raise Refused(problems)
     if request.name == spec.name:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
-    guards, writes = name_keys("group", spec.id, spec.name, request.name)
+    guards, writes = rename_index_entry("group", spec.id, spec.name, request.name)
 
     def renamed(given: str) -> str:
         return request.name if given.casefold() == spec.name.casefold() else given
@@ -332,7 +334,7 @@ def rename_group(view: ClusterView, name: str, request: NewName, change_context:
         )
         != one
     ]
-    change = Change(
+    change = Transaction(
         (guard_group(view, spec.id), *guards, *(guard_group(view, reader.id) for reader in readers)),
         (
             put(keys.SPEC_GROUP + spec.id, replace(spec, name=request.name)),

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
 from quorate.control.execution.lookup import find_each, find_group, guard_group, require
 from quorate.control.execution.names import name_problems, name_taken, unknown_name
 from quorate.control.execution.read_context import ReadContext
@@ -68,7 +68,7 @@ def find_set(view: ClusterView, name: str, problems: list[Problem], where: str =
     return spec
 
 
-def create_set(view: ClusterView, request: GroupSetRequest, change_context: ChangeContext) -> Change[ChangeResult]:
+def create_set(view: ClusterView, request: GroupSetRequest, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Create a group set from the given groups and settings."""
     problems = name_problems(request.name, "name")
     if view.find(view.sets, request.name) is not None:
@@ -77,7 +77,7 @@ def create_set(view: ClusterView, request: GroupSetRequest, change_context: Chan
     if problems:
         raise Refused(problems)
     key, name_key = keys.SPEC_SET + spec.id, keys.name("set", spec.name)
-    change = Change(
+    change = Transaction(
         (guard(key, None), guard(name_key, None)),
         (put(key, spec), Put(name_key, spec.id.encode())),
         ChangeResult(id=spec.id, name=spec.name),
@@ -87,7 +87,7 @@ def create_set(view: ClusterView, request: GroupSetRequest, change_context: Chan
 
 def change_set(
     view: ClusterView, name: str, request: GroupSetRequest, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Change the given fields of a group set. The name of a group set never changes."""
     spec = require(find_set, view, name)
     problems: list[Problem] = []
@@ -99,17 +99,19 @@ def change_set(
 
 def _write_set(
     view: ClusterView, spec: GroupSetSpec, changed: GroupSetSpec, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     if changed == spec:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     key = keys.SPEC_SET + spec.id
-    change = Change((guard(key, view.sets[spec.id]),), (put(key, changed),), ChangeResult(id=spec.id, name=spec.name))
+    change = Transaction(
+        (guard(key, view.sets[spec.id]),), (put(key, changed),), ChangeResult(id=spec.id, name=spec.name)
+    )
     return audited(change, change_context, "set", "set")
 
 
 def change_set_properties(
     view: ClusterView, name: str, request: PropertyChange, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Set common properties of a group set."""
     problems: list[Problem] = []
     spec = find_set(view, name, problems)
@@ -119,7 +121,7 @@ def change_set_properties(
     return _write_set(view, spec, replace(spec, **fields_of(SET, values)), change_context)
 
 
-def delete_set(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def delete_set(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Delete a group set that no group and no other group set waits for. The groups of the set remain."""
     spec = require(find_set, view, name)
     waiting = [
@@ -131,7 +133,7 @@ def delete_set(view: ClusterView, name: str, change_context: ChangeContext) -> C
     if waiting:
         raise Refused([error("set_in_use", where="set", set=spec.name, dependents=", ".join(sorted(waiting)))])
     key = keys.SPEC_SET + spec.id
-    change = Change(
+    change = Transaction(
         (guard(key, view.sets[spec.id]),),
         (delete(key), delete(keys.name("set", spec.name))),
         ChangeResult(id=spec.id, name=spec.name),
@@ -141,7 +143,7 @@ def delete_set(view: ClusterView, name: str, change_context: ChangeContext) -> C
 
 def set_group_dependency(
     view: ClusterView, name: str, request: GroupDependencyRequest, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Set the groups and group sets that must be ready before a group starts."""
     problems: list[Problem] = []
     spec = find_group(view, name, problems)
@@ -159,7 +161,7 @@ def set_group_dependency(
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     key = keys.SPEC_GROUP + spec.id
     written = (put(key, replace(spec, depends_on=expression)),)
-    change = Change((guard_group(view, spec.id),), written, ChangeResult(id=spec.id, name=spec.name))
+    change = Transaction((guard_group(view, spec.id),), written, ChangeResult(id=spec.id, name=spec.name))
     return audited(change, change_context, "set-dependency", "group")
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from datetime import datetime
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
 from quorate.control.execution.lookup import find_group, find_node
 from quorate.control.groups.writes import change_group_intent, change_node_intent
 from quorate.control.local_time import format_moment
@@ -28,9 +28,9 @@ from quorate.schema.groups import MaintenanceRequest
 MAX_MAINTENANCE_S = 366 * 86_400
 
 
-def maintain_group(
+def set_group_maintenance(
     view: ClusterView, name: str, request: MaintenanceRequest, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Start, extend or end the maintenance of a group."""
     problems = request_problems(request, change_context)
     spec = find_group(view, name, problems)
@@ -39,12 +39,14 @@ def maintain_group(
     intent, wanted = view.intent(spec.id), _maintenance(request, change_context)
     if wanted == intent.maintenance:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
-    return change_group_intent(view, spec, replace(intent, maintenance=wanted), change_context, verb_of(request))
+    return change_group_intent(
+        view, spec, replace(intent, maintenance=wanted), change_context, maintenance_verb(request)
+    )
 
 
-def maintain_node(
+def set_node_maintenance(
     view: ClusterView, name: str, request: MaintenanceRequest, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Start, extend or end the maintenance of a node."""
     problems = request_problems(request, change_context)
     node = find_node(view, name, problems)
@@ -53,12 +55,14 @@ def maintain_node(
     intent, wanted = view.node_intent(node.node), _maintenance(request, change_context)
     if wanted == intent.maintenance:
         return no_change(ChangeResult(id=str(node.node), name=node.name, changed=False))
-    return change_node_intent(view, node, replace(intent, maintenance=wanted), change_context, verb_of(request))
+    return change_node_intent(
+        view, node, replace(intent, maintenance=wanted), change_context, maintenance_verb(request)
+    )
 
 
-def maintain_cluster(
+def set_cluster_maintenance(
     view: ClusterView, request: MaintenanceRequest, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Start, extend or end the maintenance of the whole cluster."""
     problems, known = request_problems(request, change_context), view.cluster_intent
     if problems or view.cluster is None:
@@ -69,8 +73,8 @@ def maintain_cluster(
     if not done.changed:
         return no_change(done)
     guards = (guard(keys.INTENT_CLUSTER, known),)
-    change = Change(guards, (put(keys.INTENT_CLUSTER, replace(intent, maintenance=wanted)),), done)
-    return audited(change, change_context, verb_of(request), "cluster")
+    change = Transaction(guards, (put(keys.INTENT_CLUSTER, replace(intent, maintenance=wanted)),), done)
+    return audited(change, change_context, maintenance_verb(request), "cluster")
 
 
 def _maintenance(request: MaintenanceRequest, change_context: ChangeContext) -> Maintenance | None:
@@ -81,7 +85,7 @@ def _maintenance(request: MaintenanceRequest, change_context: ChangeContext) -> 
         author=change_context.author,
         reason=change_context.reason,
         since=change_context.at,
-        until_s=until_s(request, change_context),
+        until_s=maintenance_end_s(request, change_context),
     )
 
 
@@ -95,12 +99,12 @@ def request_problems(request: MaintenanceRequest, change_context: ChangeContext)
     return problems
 
 
-def verb_of(request: MaintenanceRequest) -> str:
+def maintenance_verb(request: MaintenanceRequest) -> str:
     """Return the audit record's verb for a maintenance request."""
     return "begin-maintenance" if request.on else "end-maintenance"
 
 
-def until_s(request: MaintenanceRequest, change_context: ChangeContext) -> float:
+def maintenance_end_s(request: MaintenanceRequest, change_context: ChangeContext) -> float:
     """Return the Unix time at which the maintenance expires, or 0 if it must be ended manually."""
     return change_context.at_s + request.for_s if request.for_s else 0.0
 

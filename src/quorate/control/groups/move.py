@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, no_change
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change
 from quorate.control.execution.group_state import assignment_of
 from quorate.control.execution.lookup import find_group, find_node, require
 from quorate.control.groups.maintenance import maintenance_problems
@@ -31,7 +31,7 @@ from quorate.schema.groups import MoveRequest
 
 def move_group(
     view: ClusterView, name: str, request: MoveRequest, change_context: ChangeContext, *, ignore_locked: bool = False
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Request that the coordinator move the group to another node (behaviours 03 §10.1)."""
     problems: list[Problem] = []
     spec = find_group(view, name, problems)
@@ -114,7 +114,7 @@ def _database_warnings(
         yield warning("commits_will_wait", where="group", group=group.name)
 
 
-def cancel_move(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def cancel_move(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Cancel the move of a group.
 
     A queued move is deleted (behaviours 03 §10.3). If the move has started, the group returns to its previous node.

@@ -6,11 +6,11 @@ be offline, because running ones would be stopped in the new group.
 
 from __future__ import annotations
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
 from quorate.control.execution.group_state import assignment_of, is_acknowledged, resource_status
 from quorate.control.execution.lookup import find_group, find_resource, guard_group, guard_intent
 from quorate.control.execution.names import name_taken
-from quorate.control.groups.requirements import instance_problems
+from quorate.control.groups.requirements import singleton_problems
 from quorate.control.groups.resource_maintenance import without_maintenance
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.required_proof import missing_proof
@@ -25,7 +25,7 @@ from quorate.model.shown_text import readable
 from quorate.schema.resources import MoveResourceRequest
 
 
-def connected(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> list[ResourceSpec]:
+def connected_resources(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> list[ResourceSpec]:
     """Return the resource and all resources that dependencies or start order connect with it, sorted by name."""
     linked: dict[str, set[str]] = {own: set() for own in members}
     for member in members.values():
@@ -43,7 +43,7 @@ def connected(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> list[Reso
 
 def move_to_group(
     view: ClusterView, name: str, request: MoveResourceRequest, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Move a resource to another group, together with all connected resources. All these resources stay offline."""
     problems: list[Problem] = []
     spec = find_resource(view, name, problems)
@@ -53,14 +53,14 @@ def move_to_group(
     if spec.group == target.id:
         return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False))
     source = view.groups[spec.group].record
-    moving = connected(spec, view.resources_of.get(source.id, {}))
+    moving = connected_resources(spec, view.resources_of.get(source.id, {}))
     problems += _owner_problems(view, source, target)
     for member in moving:
         problems += _not_offline_problems(view, member)
         if holder := view.member(target.id, member.name):
             problems.append(name_taken("resource", view.full_name(holder), "group"))
         manifest = change_context.types.find(member.type)
-        problems += instance_problems(view, target.id, manifest, without=member.id) if manifest is not None else []
+        problems += singleton_problems(view, target.id, manifest, without=member.id) if manifest is not None else []
     if problems:
         raise Refused(list(dict.fromkeys(problems)))
     moved_ids = {member.id for member in moving}
@@ -87,7 +87,7 @@ def move_to_group(
         guards += [guard_group(view, group.id), guard_intent(view, group.id), *_owner_guards(view, group.id)]
     names = ", ".join(member.name for member in moving)
     done = ChangeResult(id=spec.id, name=view.resource_name(replace(spec, group=target.id)))
-    change = Change(tuple({one.key: one for one in guards}.values()), tuple(writes), done)
+    change = Transaction(tuple({one.key: one for one in guards}.values()), tuple(writes), done)
     return audited(change, change_context, "move-to-group", "resource", f"from {source.name} to {target.name}: {names}")
 
 

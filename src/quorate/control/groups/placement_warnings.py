@@ -39,7 +39,7 @@ def _source_warnings(view: ClusterView, spec: GroupSpec) -> list[Problem]:
     return [warning("group_without_replicas", where=where, group=name, similar=similar_name(name, names))]
 
 
-def rule_warnings(view: ClusterView) -> list[Problem]:
+def placement_rule_warnings(view: ClusterView) -> list[Problem]:
     """Return a warning for each group that runs on a node where its own rules would not place it.
 
     A group can get into this state if rules or nodes change while it runs.

@@ -5,7 +5,7 @@ They only write a request. To the replication rules, the replica then simply sto
 
 from __future__ import annotations
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.group_state import assignment_of
 from quorate.control.execution.lookup import find_group, find_node
 from quorate.control.execution.wait import Condition, Outcome
@@ -27,21 +27,21 @@ from quorate.schema.groups import ReplicaChoice
 
 def restart_replica(
     view: ClusterView, name: str, request: ReplicaChoice, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Restart the replica on one node, with the current settings and binaries."""
     return _request(view, name, request, change_context, rebuilds=False)
 
 
 def rebuild_replica(
     view: ClusterView, name: str, request: ReplicaChoice, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Rebuild the replica on one node with a full resync, as soon as the primary no longer relies on its data."""
     return _request(view, name, request, change_context, rebuilds=True)
 
 
 def _request(
     view: ClusterView, name: str, request: ReplicaChoice, change_context: ChangeContext, *, rebuilds: bool
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     problems = list[Problem]()
     group, node = find_group(view, name, problems), find_node(view, request.node, problems, "node")
     if group is None or node is None:
@@ -57,7 +57,7 @@ def _request(
     if replica.role == "primary":
         raise Refused([error("replica_is_primary", where="node", group=group.name, node=node.name)])
     if replica.role in {"node_down", "incomplete"}:
-        raise Refused([_not_there(view, group, node.node, replica, change_context.at_s)])
+        raise Refused([_unavailable_problem(view, group, node.node, replica, change_context.at_s)])
     # The transaction guards the intent, which holds the requests, so of two concurrent ones the second sees the first.
     left = len(lasting_replicas(view, spec) - {node.node})
     if node.node in counting_replicas(view, spec) and left < spec.required_standbys:
@@ -91,7 +91,9 @@ def _problem_of(view: ClusterView, group: str, node: int) -> str:
     return dict(failing_replicas(view, spec)).get(node, "") if spec is not None else ""
 
 
-def _not_there(view: ClusterView, group: GroupSpec, node: int, replica: DescribedReplica, wall_s: float) -> Problem:
+def _unavailable_problem(
+    view: ClusterView, group: GroupSpec, node: int, replica: DescribedReplica, wall_s: float
+) -> Problem:
     """Return the problem of a replica whose node is down, or whose initial sync is incomplete."""
     if replica.role == "node_down":
         steps = "; ".join(steps_to_bring_node_up(view, node, wall_s))
@@ -107,7 +109,7 @@ def requested_node(view: ClusterView, done: ChangeResult) -> int:
     return next((node for node, request in requests.items() if request.id == done.operation), 0)
 
 
-def replica_is_back(_: ClusterView, done: ChangeResult) -> Condition:
+def until_replica_recovered(_: ClusterView, done: ChangeResult) -> Condition:
     """Return a condition that is met when the replica has executed the request and follows the primary again."""
 
     def check(view: ClusterView) -> Outcome:
@@ -128,18 +130,18 @@ def replica_is_back(_: ClusterView, done: ChangeResult) -> Condition:
     return check
 
 
-def why_not_back(view: ClusterView, done: ChangeResult, wall_s: float) -> Problem:
+def replica_request_problem(view: ClusterView, done: ChangeResult, wall_s: float) -> Problem:
     """Return a problem that says why the request for a replica failed, or how far it has progressed."""
     node, group = requested_node(view, done), view.groups[done.id].record
     name, replica = node_name(view, node), _described(view, group.id, node)
     if replica is None:
         return error("node_without_replica", where="node", group=group.name, node=name)
-    if replica_is_back(view, done)(view) != "failed":
+    if until_replica_recovered(view, done)(view) != "failed":
         state = f"{readable(replica.role)}: {replica.detail}".removesuffix(": ")
         return warning("replica_request_goes_on", where="node", group=group.name, node=name, state=state)
     why = _problem_of(view, group.id, node)
     if replica.role == "node_down" or (replica.role == "incomplete" and why):
-        return _not_there(view, group, node, replica, wall_s)
+        return _unavailable_problem(view, group, node, replica, wall_s)
     spec = replicated_resource(view, group.id)
     status = replica_statuses(view, spec.id).get(node) if spec is not None else None
     if status is not None and status.details.start_fault:

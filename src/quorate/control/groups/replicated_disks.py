@@ -31,8 +31,8 @@ def replicated_disk_problems(view: ClusterView, before: ResourceSpec | None, spe
         where = "properties.take_over_from"
         yield error("take_over_from_no_owner", where=where, name=quoted(source), owners=listed(owners, "or"))
     if before is not None:
-        yield from _replicas_given_up(view, before, spec)
-        yield from _members_left_behind(view, before, spec)
+        yield from _dropped_disk_warnings(view, before, spec)
+        yield from _stale_reference_warnings(view, before, spec)
 
 
 def _device(spec: ResourceSpec) -> str:
@@ -52,7 +52,7 @@ def _in_use(view: ClusterView, spec: ResourceSpec) -> Iterator[Problem]:
             yield error("database_port_in_use", where="properties.port", resource=view.full_name(other), port=port)
 
 
-def _replicas_given_up(view: ClusterView, before: ResourceSpec, spec: ResourceSpec) -> Iterator[Problem]:
+def _dropped_disk_warnings(view: ClusterView, before: ResourceSpec, spec: ResourceSpec) -> Iterator[Problem]:
     """Yield a warning for each disk that holds the data, but that the resource no longer uses."""
     statuses, group = view.replicas.get(spec.id, {}), view.groups[spec.group].record.name
     for node in before.possible_owners:
@@ -62,7 +62,7 @@ def _replicas_given_up(view: ClusterView, before: ResourceSpec, spec: ResourceSp
             yield warning("disk_with_data_given_up", where=where, device=old, node=node_name(view, node), group=group)
 
 
-def _members_left_behind(view: ClusterView, before: ResourceSpec, spec: ResourceSpec) -> Iterator[Problem]:
+def _stale_reference_warnings(view: ClusterView, before: ResourceSpec, spec: ResourceSpec) -> Iterator[Problem]:
     """Yield a warning for each other resource of the group that still refers to the previous device or nodes."""
     old, new, owners = _device(before), _device(spec), set(spec.possible_owners)
     for other in (one for one in view.resources_of[spec.group].values() if one.id != spec.id):

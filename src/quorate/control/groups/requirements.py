@@ -11,7 +11,7 @@ from collections.abc import Iterable
 
 from quorate.control.execution.group_state import shown_status
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.control.execution.secret_values import describe_secret, how_to_set
+from quorate.control.execution.secret_values import describe_secret, set_secret_command
 from quorate.core.cluster_view import ClusterView
 from quorate.core.missing_types import has_type_somewhere
 from quorate.model import keys
@@ -34,10 +34,10 @@ def online_problems(view: ClusterView, resource: ResourceSpec, types: TypeCatalo
             )
         ]
     found = list(check_properties(manifest, resource.properties, where, resource.secrets))
-    found += clear_secret_problems(manifest, resource, view.resource_name(resource))
+    found += plaintext_secret_problems(manifest, resource, view.resource_name(resource))
     for name, secret in resource.secrets.items():
         if secret.missing:
-            about, command = describe_secret(resource, name), how_to_set(view, resource, name)
+            about, command = describe_secret(resource, name), set_secret_command(view, resource, name)
             found.append(error("secret_missing", where=f"{where}.{name}", secret=about, command=command))
     for required in manifest.required_dependencies:
         if not any(_meets(view, provider, required, types) for provider in providers(resource.depends_on)):
@@ -52,7 +52,7 @@ def online_problems(view: ClusterView, resource: ResourceSpec, types: TypeCatalo
     return found
 
 
-def clear_secret_problems(manifest: Manifest, resource: ResourceSpec, shown: str) -> list[Problem]:
+def plaintext_secret_problems(manifest: Manifest, resource: ResourceSpec, shown: str) -> list[Problem]:
     """Return an error for every secret that is stored as an ordinary plaintext property, which everybody can read."""
     clear = [name for name in resource.properties if (found := manifest.find(name)) is not None and found.secret]
     return [error("secret_in_clear", where=f"properties.{name}", resource=shown, property=name) for name in clear]
@@ -75,7 +75,7 @@ def _describe_requirement(required: RequiredDependency) -> str:
     return f"class {kind}"
 
 
-def instance_problems(view: ClusterView, group: str, manifest: Manifest, *, without: str = "") -> list[Problem]:
+def singleton_problems(view: ClusterView, group: str, manifest: Manifest, *, without: str = "") -> list[Problem]:
     """Return a problem if the type allows only one resource per cluster or per group, and one already exists.
 
     The resource `without` is not counted.

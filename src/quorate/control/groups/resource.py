@@ -5,12 +5,12 @@
 
 from __future__ import annotations
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, delete, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
 from quorate.control.execution.group_state import assignment_of, resource_status
 from quorate.control.execution.lookup import find_instance_resource, find_resource, guard_group, guard_intent, require
 from quorate.control.execution.names import name_problems, name_taken
 from quorate.control.groups.checkpoints import resource_data_deletions
-from quorate.control.groups.copies import needed_problems, require_single_instance
+from quorate.control.groups.copies import clone_needed_problems, require_single_instance
 from quorate.control.groups.group import owner_problems
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import deletion_guards, deletion_problems, locked_problems, online_problems
@@ -28,13 +28,13 @@ from quorate.model.shown_text import readable
 from quorate.schema.changes import NewName
 
 
-def resource_online(
+def start_resource(
     view: ClusterView,
     name: str,
     change_context: ChangeContext,
     *,
     ignore_locked: bool = False,
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Start a resource and the offline resources that it depends on, but no others (behaviours 03 §5)."""
     spec = require(find_resource, view, name)
     members = view.resources_of.get(spec.group, {})
@@ -63,9 +63,9 @@ def resource_online(
     return change_group_intent(view, spec, wanted, change_context, "online")
 
 
-def resource_offline(
+def stop_resource(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Stop a resource, after the resources that depend on it. This also ends the resource's maintenance."""
     spec = require(find_resource, view, name)
     intent = view.intent(spec.group)
@@ -74,7 +74,9 @@ def resource_offline(
     problems = (
         [] if ignore_locked else locked_problems(view, with_dependents(spec, view.resources_of.get(spec.group, {})))
     )
-    problems += needed_problems(view, view.groups[spec.group].record, view.full_name(spec)) if spec.critical else []
+    problems += (
+        clone_needed_problems(view, view.groups[spec.group].record, view.full_name(spec)) if spec.critical else []
+    )
     if problems:
         raise Refused(problems)
     own, rest = {**intent.own_states, spec.id: False}, without_maintenance(intent, spec.id)
@@ -82,7 +84,7 @@ def resource_offline(
     return change_group_intent(view, spec, wanted, change_context, "offline")
 
 
-def resource_fail(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def fail_resource(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Simulate a failure of a resource. The cluster counts it as a real one (FailClusterResource)."""
     spec = require(find_instance_resource, view, name)
     require_single_instance(view, spec)
@@ -97,7 +99,7 @@ def resource_fail(view: ClusterView, name: str, change_context: ChangeContext) -
 
 def delete_resource(
     view: ClusterView, name: str, change_context: ChangeContext, *, drop_dependencies: bool = False
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Delete a resource that is offline.
 
     With `drop_dependencies`, other resources that depend on the deleted resource lose this dependency.
@@ -153,7 +155,7 @@ def delete_resource(
         fail = {resource: request for resource, request in intent.fail.items() if stored_id(resource) != spec.id}
         left = replace(intent, own_states=own, fail=fail, resource_maintenance=without_maintenance(intent, spec.id))
         writes.append(put(keys.INTENT_GROUP + spec.group, left))
-    change = Change(tuple(guards), tuple(writes), ChangeResult(id=spec.id, name=view.resource_name(spec)))
+    change = Transaction(tuple(guards), tuple(writes), ChangeResult(id=spec.id, name=view.resource_name(spec)))
     return audited(change, change_context, "delete", "resource")
 
 
@@ -182,7 +184,7 @@ def with_dependents(spec: ResourceSpec, members: dict[str, ResourceSpec]) -> lis
 
 def rename_resource(
     view: ClusterView, name: str, request: NewName, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Rename a resource. Running resources are not affected, and dependencies remain valid."""
     problems: list[Problem] = []
     spec = find_resource(view, name, problems)

@@ -11,9 +11,9 @@ from collections.abc import Collection, Iterable, Mapping
 from ipaddress import ip_address
 from typing import Final
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
 from quorate.control.execution.disk_users import new_disk_problems
-from quorate.control.execution.group_state import assignment_of, most_active, resource_status
+from quorate.control.execution.group_state import assignment_of, representative_resource, resource_status
 from quorate.control.execution.lookup import find_group, find_nodes, find_resource, guard_group, require
 from quorate.control.execution.names import name_problems, name_taken, type_problem
 from quorate.control.execution.node_values import with_known_nodes, with_node_names, with_node_numbers
@@ -21,13 +21,13 @@ from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import with_secrets
 from quorate.control.groups.dependencies import (
     online_dependency_problems,
-    read_dependency,
-    read_start_order,
+    resolve_dependency,
+    resolve_start_order,
     resource_cycle_problems,
 )
-from quorate.control.groups.durability import combination_problems, durability_problems
+from quorate.control.groups.durability import durability_problems, unsatisfiable_problems
 from quorate.control.groups.replicated_disks import replicated_disk_problems
-from quorate.control.groups.requirements import clear_secret_problems, instance_problems
+from quorate.control.groups.requirements import plaintext_secret_problems, singleton_problems
 from quorate.control.groups.second_copy import RunningOn, already_running_problems
 from quorate.control.groups.secret_properties import secret_problems
 from quorate.control.groups.writes import change_resource_spec
@@ -126,7 +126,7 @@ def create_resource(
     later_secrets: Collection[str] = (),
     running_on: RunningOn | None = None,
     stays_offline: bool = False,
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Create a resource. If its group should be online, the resource starts immediately.
 
     `later_secrets` names secret properties whose values are set later, although the type may require them. `running_on`
@@ -147,7 +147,7 @@ def create_resource(
             raise Refused([*problems, *refusals])
         problems += level_problems(view, manifest.name, request.properties)
         problems += check_properties(manifest, request.properties, sealed=later_secrets, common=_COMMON_NAMES)
-        problems += instance_problems(view, group.id, manifest) if group else []
+        problems += singleton_problems(view, group.id, manifest) if group else []
         problems += _unit_warnings(view, manifest.name) + _outdated_code(view, request.type, manifest)
     values, faults = _read_common(request.common, manifest)
     problems += faults
@@ -158,8 +158,8 @@ def create_resource(
     expression: Expression = ()
     after: tuple[str, ...] = ()
     if group is not None:
-        expression = read_dependency(view, request.depends_on, group.id, change_context.id, request.name, problems)
-        after = read_start_order(view, request.starts_after, group.id, change_context.id, problems)
+        expression = resolve_dependency(view, request.depends_on, group.id, change_context.id, request.name, problems)
+        after = resolve_start_order(view, request.starts_after, group.id, change_context.id, problems)
         problems += resource_cycle_problems(view, group.id, change_context.id, request.name, expression, after)
         problems += already_running_problems(view, group, owners, running_on) if running_on is not None else []
     if group is None or manifest is None or has_errors(problems):
@@ -185,7 +185,7 @@ def create_resource(
     problems += durability_problems(view, manifest, None, spec) + lease_choice_warnings(view, spec)
     if has_errors(problems):
         raise Refused(problems)
-    change = Change(
+    change = Transaction(
         guards=(guard_group(view, group.id), guard(keys.SPEC_RESOURCE + spec.id, None)),
         writes=(
             put(keys.SPEC_RESOURCE + spec.id, spec),
@@ -214,7 +214,7 @@ def change_resource(
     change_context: ChangeContext,
     *,
     violations: Iterable[Problem] = (),
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Change properties, dependencies or possible owners of a resource."""
     problems = list(violations)
     spec, types = require(find_resource, view, name), change_context.types
@@ -245,11 +245,11 @@ def change_resource(
     problems += _replica_warnings(manifest, values) if manifest is not None and not faults else []
     expression = spec.depends_on
     if request.depends_on is not None:
-        expression = read_dependency(view, request.depends_on, spec.group, spec.id, spec.name, problems)
+        expression = resolve_dependency(view, request.depends_on, spec.group, spec.id, spec.name, problems)
         problems += online_dependency_problems(view, spec, expression)
     after = spec.starts_after
     if request.starts_after is not None:
-        after = read_start_order(view, request.starts_after, spec.group, spec.id, problems)
+        after = resolve_start_order(view, request.starts_after, spec.group, spec.id, problems)
     problems += resource_cycle_problems(view, spec.group, spec.id, spec.name, expression, after)
     owners = spec.possible_owners
     if request.possible_owners is not None:
@@ -438,7 +438,7 @@ def _read_common(
     return values, problems
 
 
-def specification_problems(spec: ResourceSpec, manifest: Manifest | None) -> list[Problem]:
+def spec_problems(spec: ResourceSpec, manifest: Manifest | None) -> list[Problem]:
     """Validate a resource's spec as `create_resource` and `change_resource` would, and return the problems.
 
     Without a manifest, only the rules that hold for all resource types are checked.
@@ -446,10 +446,10 @@ def specification_problems(spec: ResourceSpec, manifest: Manifest | None) -> lis
     problems = name_problems(spec.name, "name") + record_problems(RESOURCE, spec, RESOURCE_PROPERTIES)
     if manifest is not None:
         problems += check_properties(manifest, spec.properties, sealed=spec.secrets)
-        problems += clear_secret_problems(manifest, spec, spec.name)
+        problems += plaintext_secret_problems(manifest, spec, spec.name)
         actions = ("already_running_action", "embedded_failure_action")
         problems += _action_problems(manifest, {name: getattr(spec, name) for name in actions})
-        problems += _loss_problems(manifest, spec.acceptable_loss) + combination_problems(manifest, spec)
+        problems += _loss_problems(manifest, spec.acceptable_loss) + unsatisfiable_problems(manifest, spec)
     return problems
 
 
@@ -527,7 +527,7 @@ def _delayed_change_warnings(
     ]
     if not waiting:
         return []
-    names, after = ", ".join(waiting), most_active(view, before)  # the remedy restarts one instance
+    names, after = ", ".join(waiting), representative_resource(view, before)  # the remedy restarts one instance
     return [
         warning("takes_effect_at_next_online", where="properties", resource=view.resource_name(after), properties=names)
     ]

@@ -7,12 +7,12 @@ it ends with a move, a failover or a node restart. The next change of the group'
 
 from __future__ import annotations
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, no_change
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change
 from quorate.control.execution.group_state import assignment_of, resource_status
 from quorate.control.execution.lookup import find_instance_resource
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.groups.copies import require_single_instance
-from quorate.control.groups.maintenance import request_problems, until_s, verb_of
+from quorate.control.groups.maintenance import maintenance_end_s, maintenance_verb, request_problems
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
 from quorate.core.group_run.resource_maintenance import maintained
@@ -29,7 +29,7 @@ def set_resource_maintenance(
     name: str,
     request: MaintenanceRequest,
     change_context: ChangeContext,
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Start, extend or end the maintenance of a resource. Raises Refused with every problem."""
     problems = request_problems(request, change_context)
     spec = find_instance_resource(view, name, problems)
@@ -47,13 +47,13 @@ def set_resource_maintenance(
             author=change_context.author,
             reason=change_context.reason,
             since=change_context.at,
-            until_s=until_s(request, change_context),
+            until_s=maintenance_end_s(request, change_context),
             number=assignment.number,
         )
     elif maintenance_records.pop(spec.id, None) is None:
         return no_change(ChangeResult(id=spec.id, name=view.resource_name(spec), changed=False))
     wanted = replace(intent, resource_maintenance=maintenance_records)
-    return change_group_intent(view, spec, wanted, change_context, verb_of(request))
+    return change_group_intent(view, spec, wanted, change_context, maintenance_verb(request))
 
 
 def _problems(view: ClusterView, spec: ResourceSpec, types: TypeCatalogue) -> list[Problem]:

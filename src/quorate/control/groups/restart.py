@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.group_state import assignment_of, resource_status
 from quorate.control.execution.lookup import (
     find_group_or_instance,
@@ -16,10 +16,10 @@ from quorate.control.execution.lookup import (
 )
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.control.groups.copies import require_single_instance
-from quorate.control.groups.group import group_online, owner_problems
+from quorate.control.groups.group import owner_problems, start_group
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import locked_problems, online_problems
-from quorate.control.groups.resource import resource_online, with_dependents
+from quorate.control.groups.resource import start_resource, with_dependents
 from quorate.control.groups.resource_maintenance import not_online_problems, without_maintenance
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
@@ -31,24 +31,24 @@ from quorate.model.resources.workload import STOPPED_STATES, FailRequest, GroupS
 
 def restart_group(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Stop all resources of a group and start them again. If none is running, just start the group."""
     spec = require(find_group_or_instance, view, name)
     members = view.resources_of.get(spec.id, {})
     if not any(_runs(view, one) for one in members.values()):
-        return group_online(view, name, change_context, ignore_locked=ignore_locked)
+        return start_group(view, name, change_context, ignore_locked=ignore_locked)
     return _restart(view, spec, members, change_context, ignore_locked=ignore_locked)
 
 
 def restart_resource(
     view: ClusterView, name: str, change_context: ChangeContext, *, ignore_locked: bool = False
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Restart a resource and its dependents. If it is not running, just start it."""
     spec = require(find_instance_resource, view, name)
     if not _runs(view, spec) and is_clone_instance(spec.id):
-        return group_online(view, spec.group, change_context, ignore_locked=ignore_locked)
+        return start_group(view, spec.group, change_context, ignore_locked=ignore_locked)
     if not _runs(view, spec):
-        return resource_online(view, name, change_context, ignore_locked=ignore_locked)
+        return start_resource(view, name, change_context, ignore_locked=ignore_locked)
     return _restart(view, spec, {spec.id: spec}, change_context, ignore_locked=ignore_locked)
 
 
@@ -63,7 +63,7 @@ def _restart(
     change_context: ChangeContext,
     *,
     ignore_locked: bool,
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Request the restart, unless something could not start again afterwards."""
     require_single_instance(view, about)
     group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
@@ -88,7 +88,7 @@ def _restart(
     return change_group_intent(view, about, wanted, change_context, "restart", operation=own)
 
 
-def restarted(online: Callable[[str], Condition]) -> Callable[[ClusterView, ChangeResult], Condition]:
+def until_restarted(online: Callable[[str], Condition]) -> Callable[[ClusterView, ChangeResult], Condition]:
     """Return a factory for the condition that the owner has stopped everything, and that `online` holds again.
 
     The condition fails if the group has left its node, even if it now runs on another one.

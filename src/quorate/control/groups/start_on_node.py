@@ -7,17 +7,17 @@ the move is queued. So the group does not first start on its old node.
 
 from __future__ import annotations
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited
-from quorate.control.execution.combine import CombinedChange
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited
+from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.lookup import find_group, find_node
-from quorate.control.groups.group import group_online
+from quorate.control.groups.group import start_group
 from quorate.control.groups.move import move_group
 from quorate.core.cluster_view import ClusterView
 from quorate.model.problems import Problem, Refused
 from quorate.schema.groups import MoveRequest
 
 
-def group_online_at(
+def start_group_on(
     view: ClusterView,
     name: str,
     to: str,
@@ -25,7 +25,7 @@ def group_online_at(
     *,
     ignore_locked: bool = False,
     ignore_start_order: bool = False,
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Start the group on a given node. Raises Refused with everything that prevents the move or the start."""
     problems: list[Problem] = []
     spec, target = find_group(view, name, problems), find_node(view, to, problems, "to")
@@ -33,16 +33,16 @@ def group_online_at(
         raise Refused(problems)
     known = view.assignments.get(spec.id)
     is_owner = known is None or known.record.owner == target.node
-    online: Change[ChangeResult] | None = None
-    move: Change[ChangeResult] | None = None
+    online: Transaction[ChangeResult] | None = None
+    move: Transaction[ChangeResult] | None = None
     try:
-        online = group_online(
+        online = start_group(
             view,
             spec.id,
             change_context,
             ignore_locked=ignore_locked,
             ignore_start_order=ignore_start_order,
-            on_present_owner=is_owner,
+            on_current_owner=is_owner,
         )
     except Refused as refused:
         problems += refused.problems
@@ -54,9 +54,9 @@ def group_online_at(
         raise Refused(problems)
     if not move.result.changed:
         return online
-    combined = CombinedChange(view)
+    combined = TransactionBuilder(view)
     combined.add(online)
     combined.add(
         move_group(combined.view, spec.id, MoveRequest(to=target.name), change_context, ignore_locked=ignore_locked)
     )
-    return audited(combined.change(move.result), change_context, "online", "group", f"on {target.name}")
+    return audited(combined.build(move.result), change_context, "online", "group", f"on {target.name}")

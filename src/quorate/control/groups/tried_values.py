@@ -15,7 +15,7 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.model.shown_text import listed
 
 
-def tried_values(
+def preflight_values(
     manifest: Manifest, given: Mapping[str, PropertyValue], current: ResourceSpec | None
 ) -> dict[str, PropertyValue] | None:
     """Return the resulting non-secret properties for a preflight check, or None if they are invalid or unchanged."""
@@ -28,7 +28,7 @@ def tried_values(
     return complete_properties(manifest, values)
 
 
-def value_problems(
+def preflight_problems(
     view: ClusterView, manifest: Manifest, responses: Mapping[int, PreflightResult | None], *, is_new: bool
 ) -> list[Problem]:
     """Return an error for each reason that nodes reported, and a problem for nodes that did not respond (None).

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, put
 from quorate.control.execution.lookup import guard_group, guard_intent
 from quorate.core.cluster_view import ClusterView
 from quorate.core.placement.filters import incompatible_groups
@@ -34,13 +34,13 @@ def change_resource_spec(
     *,
     writes: tuple[Write, ...] = (),
     warnings: tuple[Problem, ...] = (),
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Build the transaction that writes a resource's new spec, and the additional writes.
 
     It also rewrites the group's spec, which serializes changes to the group's resources (`lookup.guard_group`).
     """
     group, key = view.groups[changed.group].record, keys.SPEC_RESOURCE + changed.id
-    return Change(
+    return Transaction(
         guards=(guard_group(view, group.id), guard(key, view.resources[changed.id])),
         writes=(put(key, changed), put(keys.SPEC_GROUP + group.id, group), *writes),
         result=ChangeResult(id=changed.id, name=view.resource_name(changed), warnings=warnings),
@@ -57,7 +57,7 @@ def change_group_intent(
     operation: str = "",
     left: int = 0,
     detail: str = "",
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Build the transaction that writes a group's new intent. `about` is the group or one of its resources.
 
     `left` is the node that the group should leave, if any.
@@ -76,7 +76,7 @@ def change_group_intent(
             resource_maintenance={**others, **intent.resource_maintenance},
             clear_failures=intent.clear_failures,
         )
-    change = Change(
+    change = Transaction(
         guards=(guard_group(view, group), guard_intent(view, group), *other_guards),
         writes=(put(keys.INTENT_GROUP + stored_id(group), intent),),
         result=ChangeResult(id=about.id, name=name, operation=operation, left=left),
@@ -95,9 +95,9 @@ def change_node_intent(
     detail: str = "",
     warnings: tuple[Problem, ...] = (),
     guards: tuple[Guard, ...] = (),
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Build the transaction that writes a node's new intent."""
-    change = Change(
+    change = Transaction(
         guards=(guard_node_intent(view, node.node), *guards),
         writes=(put(f"{keys.INTENT_NODE}{node.node}", intent),),
         result=ChangeResult(id=str(node.node), name=node.name, operation=operation, warnings=warnings),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
 from quorate.control.execution.lookup import find_incident, require
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
@@ -19,7 +19,9 @@ MAX_NOTES: Final = 50
 """The maximum number of notes per incident, because the store limits the size of a record."""
 
 
-def add_note(view: ClusterView, incident: str, request: NewNote, change_context: ChangeContext) -> Change[ChangeResult]:
+def add_note(
+    view: ClusterView, incident: str, request: NewNote, change_context: ChangeContext
+) -> Transaction[ChangeResult]:
     """Add a note to an incident, with its author and time.
 
     If it equals the newest note, it is taken for a duplicate request and nothing changes.
@@ -34,7 +36,7 @@ def add_note(view: ClusterView, incident: str, request: NewNote, change_context:
         raise Refused([error("too_many_notes", where="incident", incident=found.id, most=MAX_NOTES)])
     note = IncidentNote(at=change_context.at, author=change_context.author, text=text)
     key = keys.INCIDENT + found.id
-    change = Change(
+    change = Transaction(
         (guard(key, view.incidents.get(found.id)),),
         (put(key, replace(found, notes=(*found.notes, note))),),
         done,

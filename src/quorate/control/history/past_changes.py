@@ -14,9 +14,9 @@ from typing import Final
 
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import read_store
-from quorate.control.execution.list_part import ListPart
-from quorate.control.execution.lookup import find_group, find_resource, whole_number
-from quorate.control.execution.specifications import class_of, object_change, to_plain
+from quorate.control.execution.list_part import PageRequest
+from quorate.control.execution.lookup import find_group, find_resource, parse_uint
+from quorate.control.execution.specifications import object_change, spec_class_of, to_plain
 from quorate.core.cluster_view import ClusterView
 from quorate.core.drills import drill_sentence
 from quorate.core.incidents.planned_moves import moves_sentence
@@ -61,7 +61,7 @@ class ChangeHistory(LocalValue):
 
     def find(self, id_or_revision: str) -> RecordedChange:
         """Return the change with this id or revision. Raises Refused if there is no such change."""
-        wanted, revision = id_or_revision.upper(), whole_number(id_or_revision)
+        wanted, revision = id_or_revision.upper(), parse_uint(id_or_revision)
         for change in self.changes:
             if change.id == wanted or change.revision == revision:
                 return change
@@ -112,7 +112,7 @@ def _build_history(snapshot: Snapshot) -> ChangeHistory:
             changes.append(RecordedChange(own, item.mod_revision, record, edits, kept.left_out))
         elif item.key == keys.HISTORY_FLOOR:
             floor = decode(item.value, HistoryFloor, item.key).revision
-        elif (found := class_of(item.key)) is not None:
+        elif (found := spec_class_of(item.key)) is not None:
             now[item.key] = to_plain(decode(item.value, found[1], item.key))
     changes.sort(key=lambda change: change.revision, reverse=True)
     return ChangeHistory(snapshot.position.revision, floor, tuple(changes), now)
@@ -186,7 +186,7 @@ def _revision(history: ChangeHistory, id_or_revision: str, where: str) -> int:
 
     Raises Refused if the history does not contain this revision or change.
     """
-    revision = whole_number(id_or_revision)
+    revision = parse_uint(id_or_revision)
     if revision is None:
         return history.find(id_or_revision).revision
     if revision > history.revision:
@@ -214,17 +214,17 @@ def _forgotten(revision: int, floor: int) -> Problem:
     return error("history_forgotten", where="change", revision=revision, floor=floor)
 
 
-LIMIT_DEFAULT: Final = 50
+DEFAULT_PAGE_SIZE: Final = 50
 """The default page size of the history."""
 
 
-async def list_history(context: Context, part: ListPart, about: str, text: str = "") -> PastChanges:
+async def list_history(context: Context, part: PageRequest, about: str, text: str = "") -> PastChanges:
     """Return the newest changes, or those before the change `part.after`, which is given by its id or revision.
 
     `about` selects the changes of one object by its name or id, and `text` those whose records contain all its words.
     Raises Refused or TemporarilyRefused.
     """
-    wanted = part.limit or LIMIT_DEFAULT
+    wanted = part.limit or DEFAULT_PAGE_SIZE
     snapshot = await read_store(context, prefixes=(keys.AUDIT,), timeout_s=READ_TIMEOUT_S)
     before = _revision_of(snapshot, part.after) if part.after else None
     found, damaged, total, names = list[PastChange](), list[str](), 0, _names_of(context.view, about)
@@ -240,8 +240,8 @@ async def list_history(context: Context, part: ListPart, about: str, text: str =
             continue
         if about and not _is_named(names, record.object_name, record.object_id, *record.objects):
             continue
-        told = f"{record.author} {record.verb} {record.kind} {record.object_name} {record.reason} {record.detail}"
-        if not all(word in told.casefold() for word in text.casefold().split()):
+        searchable = f"{record.author} {record.verb} {record.kind} {record.object_name} {record.reason} {record.detail}"
+        if not all(word in searchable.casefold() for word in text.casefold().split()):
             continue
         total += 1
         if not is_known and len(found) < wanted:
@@ -265,7 +265,7 @@ def _result(view: ClusterView, change_id: str, revision: int) -> str:
 
 def _revision_of(snapshot: Snapshot, id_or_revision: str) -> int:
     """Return the revision of a change. Raises Refused if no change has this id."""
-    revision = whole_number(id_or_revision)
+    revision = parse_uint(id_or_revision)
     key = keys.AUDIT + id_or_revision.upper()
     found = next((item.mod_revision for item in snapshot.items if item.key == key), revision)
     if found is None:

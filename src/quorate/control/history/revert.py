@@ -13,13 +13,19 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, with_audit_record
-from quorate.control.execution.combine import CombinedChange
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit_record
+from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import execute
-from quorate.control.execution.specifications import cached_plain_spec, changed_fields, class_of, flatten, title
+from quorate.control.execution.specifications import (
+    cached_plain_spec,
+    changed_fields,
+    flatten,
+    spec_class_of,
+    spec_name,
+)
 from quorate.control.history.past_changes import ChangeHistory, RecordedChange, read_history
-from quorate.control.history.revert_steps import WantedState, find_steps
+from quorate.control.history.revert_steps import TargetState, revert_steps
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.history import Edit, Plain
@@ -37,7 +43,7 @@ async def revert_change(
     history = await read_history(context)
     past = history.find(id_or_revision)
 
-    def command(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+    def command(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         return revert(view, history, past, change_context, force=force)
 
     return await execute(context, command, change_context)
@@ -50,7 +56,7 @@ def revert(
     change_context: ChangeContext,
     *,
     force: bool,
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Build the transaction that reverts the change `past`. Raises Refused if that is not possible."""
     record = past.record
     if not past.edits:
@@ -63,8 +69,8 @@ def revert(
     stopping = [problem for problem in problems if problem.severity is Severity.ERROR]
     if stopping:
         raise Refused(stopping)
-    combined = CombinedChange(view)
-    for step in find_steps(WantedState(view, wanted)):
+    combined = TransactionBuilder(view)
+    for step in revert_steps(TargetState(view, wanted)):
         _apply_step(combined, step, change_context, stopping, problems)
     if not stopping:
         stopping += _not_restored_problems(combined.view, wanted)
@@ -76,7 +82,7 @@ def revert(
         changed=bool(combined.writes),
         warnings=tuple(problems),
     )
-    change = combined.change(done)
+    change = combined.build(done)
     if not combined.writes:
         return change
     detail = f"reverted revision {past.revision}: {record.verb} {record.kind} {record.object_name}, by {record.author}"
@@ -87,8 +93,8 @@ def revert(
 
 
 def _apply_step(
-    combined: CombinedChange,
-    step: Callable[[ClusterView, ChangeContext], Change[ChangeResult]],
+    combined: TransactionBuilder,
+    step: Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]],
     change_context: ChangeContext,
     found: list[Problem],
     warnings: list[Problem],
@@ -108,7 +114,7 @@ def _wanted_object(
 
     Adds a problem for every later change that the revert would also undo.
     """
-    now, kind, name = cached_plain_spec(view, edit.key), _kind(edit.key), title(edit.key, edit.before, edit.after)
+    now, kind, name = cached_plain_spec(view, edit.key), _kind(edit.key), spec_name(edit.key, edit.before, edit.after)
     if edit.before is not None and now is None and edit.after is not None:
         later = _later_changes(history, past, edit.key)
         problems.append(error("deleted_since", where=name, kind=kind, name=name, changes=later))
@@ -169,13 +175,13 @@ def _not_restored_problems(view: ClusterView, wanted: dict[str, Plain | None]) -
             fields = tuple(field for field in fields if field != "settled_profile")
         if fields or (value is None) != (now is None):
             part = "the creation" if value is None else "the deletion" if now is None else ", ".join(fields)
-            name = title(key, value, now)
+            name = spec_name(key, value, now)
             found.append(error("cannot_revert", where=name, part=part, kind=_kind(key), name=name))
     return found
 
 
 def _kind(key: str) -> str:
-    return readable((class_of(key) or ("object",))[0])
+    return readable((spec_class_of(key) or ("object",))[0])
 
 
 def _later_changes(history: ChangeHistory, past: RecordedChange, key: str) -> str:

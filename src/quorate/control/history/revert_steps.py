@@ -14,10 +14,10 @@ from quorate.control.cluster import alert_receivers as alerts
 from quorate.control.cluster import checks, fault_domains, networks, quorum, registered_types
 from quorate.control.cluster import fence_devices as fencing
 from quorate.control.cluster import properties as cluster
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.lookup import interface_name
 from quorate.control.execution.secret_values import add_missing_secret_names
-from quorate.control.execution.specifications import cached_spec, record_of
+from quorate.control.execution.specifications import cached_spec, from_plain
 from quorate.control.groups import checkpoints, group_sets
 from quorate.control.groups import group as groups
 from quorate.control.groups import move_resource as resource_moves
@@ -65,10 +65,10 @@ from quorate.schema.resources import MoveResourceRequest, NewCheckpoint, NewReso
 
 V = TypeVar("V")
 Request = TypeVarTuple("Request")
-Step = Callable[[ClusterView, ChangeContext], Change[ChangeResult]]
+Step = Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]]
 
 
-class WantedState(LocalValue):
+class TargetState(LocalValue):
     """The state that objects should have after the commands.
 
     `wanted` maps each store key to its object, or to None if the object should not exist.
@@ -78,7 +78,7 @@ class WantedState(LocalValue):
     wanted: dict[str, Plain | None]
 
 
-def find_steps(target: WantedState) -> Iterator[Step]:
+def revert_steps(target: TargetState) -> Iterator[Step]:
     """Yield the commands that bring the objects into the desired state, in execution order."""
     view = target.view
     to_delete = [key for key, value in target.wanted.items() if value is None and cached_spec(view, key) is not None]
@@ -88,24 +88,24 @@ def find_steps(target: WantedState) -> Iterator[Step]:
     to_delete = [key for key in to_delete if key not in unused_checks]
     for key in reversed(_ordered(to_delete, lambda key: cached_spec(view, key).record)):  # type: ignore[union-attr]
         yield from _delete_object(view, key)
-    for key in _ordered(back, lambda key: record_of(key, target.wanted[key] or {})):
-        yield from _recreate_object(target, record_of(key, target.wanted[key] or {}))
+    for key in _ordered(back, lambda key: from_plain(key, target.wanted[key] or {})):
+        yield from _recreate_object(target, from_plain(key, target.wanted[key] or {}))
     for key in sorted(current, key=lambda key: key != keys.SPEC_FAULT_DOMAINS):  # nodes refer to fault domains
         known = cached_spec(view, key)
         assert known is not None
-        yield from _change_object(target, known.record, record_of(key, target.wanted[key] or {}))
+        yield from _change_object(target, known.record, from_plain(key, target.wanted[key] or {}))
     for key in unused_checks:
         yield _step(checks.delete_check, key.removeprefix(keys.SPEC_CHECK))
 
 
 def _step(
-    command: Callable[[ClusterView, *Request, ChangeContext], Change[ChangeResult]],
+    command: Callable[[ClusterView, *Request, ChangeContext], Transaction[ChangeResult]],
     *request: *Request,
     new_id: str = "",
 ) -> Step:
     """Return a step that runs a command with this request. An object that the command creates gets the id `new_id`."""
 
-    def step(view: ClusterView, change_context: ChangeContext) -> Change[ChangeResult]:
+    def step(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
         return command(view, *request, replace(change_context, id=new_id) if new_id else change_context)
 
     return step
@@ -148,7 +148,7 @@ def _delete_object(view: ClusterView, key: str) -> Iterator[Step]:
             return
 
 
-def _recreate_object(target: WantedState, record: Value) -> Iterator[Step]:
+def _recreate_object(target: TargetState, record: Value) -> Iterator[Step]:
     """Yield the commands that recreate a deleted object with its previous id."""
     match record:
         case GroupSpec():
@@ -187,7 +187,7 @@ def _recreate_object(target: WantedState, record: Value) -> Iterator[Step]:
             return
 
 
-def _resource(target: WantedState, view: ClusterView, record: ResourceSpec) -> NewResource:
+def _resource(target: TargetState, view: ClusterView, record: ResourceSpec) -> NewResource:
     return NewResource(
         name=record.name,
         group=record.group,
@@ -200,7 +200,7 @@ def _resource(target: WantedState, view: ClusterView, record: ResourceSpec) -> N
     )
 
 
-def _device(view: ClusterView, record: FenceDevice, change_context: ChangeContext) -> Change[ChangeResult]:
+def _device(view: ClusterView, record: FenceDevice, change_context: ChangeContext) -> Transaction[ChangeResult]:
     if record.secrets:
         names = ", ".join(sorted(record.secrets))
         raise Refused([error("secret_not_kept", where=record.name, device=record.name, secrets=names)])
@@ -211,7 +211,7 @@ def _device(view: ClusterView, record: FenceDevice, change_context: ChangeContex
     )
 
 
-def _receiver(view: ClusterView, record: AlertReceiver, change_context: ChangeContext) -> Change[ChangeResult]:
+def _receiver(view: ClusterView, record: AlertReceiver, change_context: ChangeContext) -> Transaction[ChangeResult]:
     if record.secrets:
         names = ", ".join(sorted(record.secrets))
         raise Refused([error("secret_not_kept", where=record.name, device=record.name, secrets=names)])
@@ -219,7 +219,7 @@ def _receiver(view: ClusterView, record: AlertReceiver, change_context: ChangeCo
     return alerts.create_receiver(view, NewAlertReceiver(**fields), change_context)
 
 
-def _change_object(target: WantedState, now: Value, wanted: Value) -> Iterator[Step]:
+def _change_object(target: TargetState, now: Value, wanted: Value) -> Iterator[Step]:
     if now == wanted:
         return
     match now, wanted:
@@ -285,7 +285,7 @@ def _change_node(now: NodeSpec, wanted: NodeSpec) -> Iterator[Step]:
         yield _step(node_properties.change_node, str(now.node), PropertyChange(properties=values))
 
 
-def _change_group(target: WantedState, now: GroupSpec, wanted: GroupSpec) -> Iterator[Step]:
+def _change_group(target: TargetState, now: GroupSpec, wanted: GroupSpec) -> Iterator[Step]:
     if now.name != wanted.name:
         yield _step(groups.rename_group, now.id, NewName(name=wanted.name))
     values = _differing(now, wanted, GROUP_PROPERTIES)
@@ -297,7 +297,7 @@ def _change_group(target: WantedState, now: GroupSpec, wanted: GroupSpec) -> Ite
         yield _group_dependency(wanted)
 
 
-def _change_resource(target: WantedState, now: ResourceSpec, wanted: ResourceSpec) -> Iterator[Step]:
+def _change_resource(target: TargetState, now: ResourceSpec, wanted: ResourceSpec) -> Iterator[Step]:
     if now.name != wanted.name:
         yield _step(resources.rename_resource, now.id, NewName(name=wanted.name))
     if now.group != wanted.group:
@@ -360,7 +360,7 @@ def _checkpoints(own: str, now: tuple[Checkpoint, ...], wanted: tuple[Checkpoint
             yield _step(checkpoints.add_checkpoint, own, new, new_id=point.id)
 
 
-def _resource_change(target: WantedState, view: ClusterView, now: ResourceSpec, wanted: ResourceSpec) -> ResourceChange:
+def _resource_change(target: TargetState, view: ClusterView, now: ResourceSpec, wanted: ResourceSpec) -> ResourceChange:
     changed = _differing_entries(now.properties, wanted.properties)
     changed |= dict.fromkeys(now.secrets.keys() - wanted.secrets.keys())
     return ResourceChange(
@@ -387,7 +387,7 @@ def _nodes(view: ClusterView, numbers: tuple[int, ...]) -> tuple[str, ...]:
     return tuple(node_name(view, node) if node in view.nodes else str(node) for node in numbers)
 
 
-def _expression(target: WantedState, view: ClusterView, expression: Expression) -> str:
+def _expression(target: TargetState, view: ClusterView, expression: Expression) -> str:
     """Format a dependency with the current names of resources. A deleted resource gets its name from the history."""
 
     def name(own: str) -> str:

@@ -11,8 +11,8 @@ from typing import Final
 
 from quorate.control.cluster import networks
 from quorate.control.cluster import properties as cluster
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited
-from quorate.control.execution.combine import CombinedChange
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited
+from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.lookup import find_resource
 from quorate.control.execution.names import unknown_input
 from quorate.control.execution.resource_types import TypeCatalogue
@@ -74,7 +74,7 @@ def set_properties(
     change_context: ChangeContext,
     *,
     violations: Mapping[str, list[Problem]] | None = None,
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Set properties of several objects atomically. Raises Refused with every problem of every object.
 
     `violations` is the result of `type_violations`.
@@ -84,7 +84,7 @@ def set_properties(
     found = violations or {}
     if not request.objects:
         problems.append(error("no_object_given", where="objects"))
-    combined, refusals = CombinedChange(view), 0
+    combined, refusals = TransactionBuilder(view), 0
     for one in request.objects:
         if refusals >= MAX_PROBLEMS:  # each unknown name costs a search for a similar one
             problems.append(error("more_problems", more="perhaps more problems"))
@@ -93,9 +93,9 @@ def set_properties(
             change = _change(combined.view, one, change_context, found.get(one.name, []))
         except Refused as refused:
             refusals += 1
-            problems += [_placed(problem, one) for problem in refused.problems]
+            problems += [_prefixed(problem, one) for problem in refused.problems]
         else:
-            warnings += [_placed(problem, one) for problem in change.result.warnings]
+            warnings += [_prefixed(problem, one) for problem in change.result.warnings]
             combined.add(change)
     if problems:
         raise Refused(list(dict.fromkeys(problems)))
@@ -103,7 +103,7 @@ def set_properties(
     done = ChangeResult(
         id=change_context.id, name=names, changed=bool(combined.writes), warnings=tuple(dict.fromkeys(warnings))
     )
-    made = combined.change(done)
+    made = combined.build(done)
     if not combined.writes:
         return replace(made, guards=())
     detail = "; ".join(
@@ -115,7 +115,7 @@ def set_properties(
 
 def _change(
     view: ClusterView, one: ObjectPropertiesRequest, change_context: ChangeContext, violations: list[Problem]
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     request = PropertyChange(properties=one.properties)
     if one.kind == "cluster":
         return cluster.change_cluster(view, request, change_context)
@@ -161,5 +161,5 @@ def _title(one: ObjectPropertiesRequest) -> str:
     return f"{one.kind}/{one.name}" if one.name else one.kind
 
 
-def _placed(problem: Problem, one: ObjectPropertiesRequest) -> Problem:
+def _prefixed(problem: Problem, one: ObjectPropertiesRequest) -> Problem:
     return replace(problem, where=f"{_title(one)}.{problem.where}" if problem.where else _title(one))

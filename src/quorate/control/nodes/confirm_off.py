@@ -11,7 +11,7 @@ then either comes too late and is refused, or is removed together with the suspi
 
 from __future__ import annotations
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
 from quorate.control.execution.lookup import find_node, require
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.cluster_view import ClusterView
@@ -28,7 +28,7 @@ from quorate.schema.nodes import ConfirmOffRequest
 
 def confirm_off(
     view: ClusterView, name: str, request: ConfirmOffRequest, heard: frozenset[int], change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Record that an operator has verified that the unreachable node is powered off.
 
     `heard` contains the nodes whose heartbeats the node handling the request currently receives.
@@ -57,7 +57,7 @@ def confirm_off(
     else:
         wanted = replace(record, suspicion=replace(record.suspicion, attestation=attestation))
         detail = f"incarnation {record.incarnation}, suspicion {record.suspicion.id}"
-    change = Change((guard(keys.member(node.node), member),), (put(keys.member(node.node), wanted),), done)
+    change = Transaction((guard(keys.member(node.node), member),), (put(keys.member(node.node), wanted),), done)
     return audited(change, change_context, "confirm-off", "node", detail)
 
 
@@ -82,12 +82,12 @@ def _is_up_but_silent(view: ClusterView, node: int) -> bool:
     return node not in possibly_down(view) and any(sender == node for _, sender in view.blocked_pairs)
 
 
-def _hears(view: ClusterView, hearer: int, sender: int) -> bool:
-    """Return True if `hearer` last reported that it receives heartbeats from `sender` on some network.
+def _hears(view: ClusterView, receiver: int, sender: int) -> bool:
+    """Return True if `receiver` last reported that it receives heartbeats from `sender` on some network.
 
     Only a report from its current incarnation counts.
     """
-    known, member = view.paths.get(hearer), view.authority.members[hearer].record
+    known, member = view.paths.get(receiver), view.authority.members[receiver].record
     if known is None or known.record.incarnation != member.incarnation:
         return False
     return any(sender in nodes for nodes in known.record.heard.values())

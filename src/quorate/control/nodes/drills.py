@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, put
 from quorate.control.execution.group_state import assignment_of
 from quorate.control.execution.lookup import find_node, find_resource, require
-from quorate.control.execution.read_context import ReadContext, as_of, utc_text
+from quorate.control.execution.read_context import ReadContext, as_of, format_rfc3339
 from quorate.control.execution.wait import Condition, Outcome
-from quorate.control.groups.resource import resource_fail
+from quorate.control.groups.resource import fail_resource
 from quorate.control.nodes.pause_drain_stop import drain_node
 from quorate.core.cluster_view import ClusterView
 from quorate.core.drills import active_drill, drill_sentence
@@ -46,20 +46,20 @@ def requested_drill(view: ClusterView, request: NewDrill, change_context: Change
     )
 
 
-def start_drill(view: ClusterView, request: NewDrill, change_context: ChangeContext) -> Change[ChangeResult]:
+def start_drill(view: ClusterView, request: NewDrill, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Record the request for a drill. The coordinator starts it within seconds, if it is still safe."""
     drill = requested_drill(view, request, change_context)
     if (other := active_drill(view)) is not None:
         raise Refused([error("drill_under_way", where="drill", id=other.id)])
     key = keys.DRILL + drill.id
     done = ChangeResult(id=drill.id, name=request.target)
-    change = Change((guard(key, None),), (put(key, drill),), done)
+    change = Transaction((guard(key, None),), (put(key, drill),), done)
     return audited(change, change_context, f"drill-{drill.kind}", "resource" if drill.resource else "node")
 
 
 def preview_drill(
     view: ClusterView, request: NewDrill, change_context: ChangeContext, violations: Iterable[Problem]
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Build a transaction with the same effects as the drill, for a preview.
 
     Violations that would make the cluster refuse the drill now become warnings.
@@ -70,31 +70,31 @@ def preview_drill(
         case "drain":
             writes = drain_node(view, request.target, DrainRequest(), change_context).writes
         case "crash":
-            writes = resource_fail(view, request.target, change_context).writes
+            writes = fail_resource(view, request.target, change_context).writes
         case "kill" | "isolate":
             writes = tuple(Put(key, value) for key, value in writes_of_loss(view, {drill.node}))
     warnings = tuple(replace(one, severity=Severity.WARNING) for one in violations)
     name = f"drill ({request.kind} {request.target})"
-    return Change((), writes, ChangeResult(id=drill.id, name=name, warnings=warnings))
+    return Transaction((), writes, ChangeResult(id=drill.id, name=name, warnings=warnings))
 
 
-def stop_drill(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def stop_drill(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Stop a running drill, and undo its effects."""
     known = view.drills.get(name)
     if known is None or known.record.state not in ACTIVE:
         raise Refused([error("drill_not_active", where="drill", id=quoted(name))])
     key = keys.DRILL + name
-    change = Change(
+    change = Transaction(
         (guard(key, known),), (put(key, replace(known.record, stop=True)),), ChangeResult(id=name, name=name)
     )
     return audited(change, change_context, "stop", "drill")
 
 
-def drill_ended(own: str) -> Condition:
+def until_drill_ended(drill_id: str) -> Condition:
     """Return a condition that is met when the drill has succeeded."""
 
     def check(view: ClusterView) -> Outcome:
-        known = view.drills.get(own)
+        known = view.drills.get(drill_id)
         if known is None or known.record.state in ACTIVE:
             return "pending"
         return "done" if known.record.state == "succeeded" else "failed"
@@ -118,7 +118,7 @@ def _view(view: ClusterView, drill: Drill) -> DrillView:
         target=name or node_name(view, drill.node),
         state=drill.state,
         author=drill.author,
-        at=utc_text(drill.requested_s),
+        at=format_rfc3339(drill.requested_s),
         duration_s=round(drill.ended_s - drill.began_s, 3) if drill.ended_s and drill.began_s else 0.0,
         sentence=drill_sentence(drill),
         groups=tuple(DrilledGroupView(group=one.name, away_ms=one.away_ms) for one in drill.groups),

@@ -7,7 +7,7 @@ vote, its etcd member and its records (`core.membership.eviction_steps`).
 from __future__ import annotations
 
 from quorate.control.execution.blocked_units import blocked_unit_warnings
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, no_change
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change
 from quorate.control.execution.lookup import find_node, require
 from quorate.control.groups.writes import change_node_intent
 from quorate.core.cluster_view import ClusterView
@@ -27,7 +27,7 @@ from quorate.schema.nodes import EvictRequest
 
 def evict_node(
     view: ClusterView, name: str, request: EvictRequest, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Request the eviction of a node: its groups move away, the node leaves, and then its records are deleted."""
     node = require(find_node, view, name)
     intent = view.node_intent(node.node)

@@ -5,7 +5,7 @@ This creates no proof. The other nodes detect the loss as after any power failur
 
 from __future__ import annotations
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited
 from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_node, require
 from quorate.control.execution.secret_values import decrypt_secrets
@@ -18,9 +18,9 @@ from quorate.ports.secret_keys import CannotOpen
 from quorate.runtime.threads import in_thread
 
 
-def record_request(
+def record_fence_request(
     view: ClusterView, name: str, acting_node: int, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Write the request's audit record, so that a node without quorum cannot fence. `acting_node` is the acting node."""
     node = require(find_node, view, name)
     problems = [] if levels_of(view, node.node) else [error("fence_without_device", where="node", node=node.name)]
@@ -28,10 +28,10 @@ def record_request(
     if problems:
         raise Refused(problems)
     result = ChangeResult(id=str(node.node), name=node.name)
-    return audited(Change(guards=(), writes=(), result=result), change_context, "fence", "node")
+    return audited(Transaction(guards=(), writes=(), result=result), change_context, "fence", "node")
 
 
-async def call_devices(context: Context, node: NodeSpec) -> tuple[Problem, ...]:
+async def run_fence_devices(context: Context, node: NodeSpec) -> tuple[Problem, ...]:
     """Try each level of fence devices in turn. Return their failures, or nothing if one level succeeded."""
     problems = list[Problem]()
     for level in levels_of(context.view, node.node):

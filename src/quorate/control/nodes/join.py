@@ -12,11 +12,11 @@ import math
 from typing import Final, Literal
 
 from quorate.control.cluster.replace_keys import newest_key_number
-from quorate.control.execution.change import Change, ChangeContext, no_change, put, with_audit_record
+from quorate.control.execution.change import ChangeContext, Transaction, no_change, put, with_audit_record
 from quorate.control.execution.credentials import valid_credentials
 from quorate.control.execution.names import name_problems, name_taken
-from quorate.control.execution.read_context import utc_text
-from quorate.control.nodes.join_networks import network_problems, new_networks, with_found_networks
+from quorate.control.execution.read_context import format_rfc3339
+from quorate.control.nodes.join_networks import network_problems, new_networks, with_detected_networks
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.remedies import step_to_install
 from quorate.core.membership.etcd_versions import etcd_versions, step_problems
@@ -35,10 +35,10 @@ MAX_CLOCK_SKEW_S: Final = 23 * 3600
 """The maximum clock skew. A new certificate is backdated by 24 hours, so with more skew a node would reject it."""
 LATEST_TIME_S: Final = 2e11
 """Python cannot format a time after the year 9999."""
-LARGEST_PORT: Final = 65_535
+MAX_PORT: Final = 65_535
 
 
-class Enrolled(Value, frozen=True, kw_only=True):
+class JoinResult(Value, frozen=True, kw_only=True):
     """The result of a join: the new node's spec, its cluster, and all nodes."""
 
     node: NodeSpec
@@ -55,13 +55,13 @@ def token_key(secret_hex: str) -> str:
     return keys.TOKEN + secret_hash(secret[:SECRET_BYTES])
 
 
-def enrol(
+def enroll(
     view: ClusterView,
     request: EnrolmentRequest,
     token: KeyValue | None,
     key_hash: str | None,
     change_context: ChangeContext,
-) -> Change[Enrolled]:
+) -> Transaction[JoinResult]:
     """Enroll the machine as a node, and assign its number. Raises Refused with everything that prevents the join."""
     cluster = view.cluster
     if cluster is None:
@@ -75,7 +75,7 @@ def enrol(
             # The response contains the shared keys, and an evicted node could replay a request that it once handled.
             raise Refused([error("token_refused", where="token")])
         return no_change(_enrolled(view, cluster.record, known.record))
-    author, request = author_guards(view, record, change_context.at_s), with_found_networks(cluster.record, request)
+    author, request = author_guards(view, record, change_context.at_s), with_detected_networks(cluster.record, request)
     problems = joining_problems(view, cluster.record, request, change_context.at_s)
     problems += time_problems(record, request.time_s, change_context.at_s)
     if key_hash is None:
@@ -97,7 +97,7 @@ def enrol(
         client_port=request.client_port,
         peer_port=request.peer_port,
     )
-    change = _enrolment(view, cluster.record, cluster.revision, token, record, node, key_hash or "", change_context)
+    change = _enrollment(view, cluster.record, cluster.revision, token, record, node, key_hash or "", change_context)
     for network in added_networks:
         key, name_key = keys.SPEC_NETWORK + network.id, keys.name("network", network.name)
         change = replace(
@@ -122,10 +122,12 @@ def time_problems(token: TokenRecord, machine_s: float, at_s: float) -> list[Pro
     """Return problems if the token has expired at `at_s`, or if the machine's clock is too far off."""
     problems = []
     if token.expires_s < at_s:
-        problems.append(error("token_expired", where="token", at=utc_text(token.expires_s), now=utc_text(at_s)))
+        problems.append(
+            error("token_expired", where="token", at=format_rfc3339(token.expires_s), now=format_rfc3339(at_s))
+        )
     if machine_s and not abs(machine_s - at_s) <= MAX_CLOCK_SKEW_S:
-        now = utc_text(machine_s) if 0 < machine_s < LATEST_TIME_S else "an impossible time"
-        problems.append(error("clock_differs", where="clock", now=now, cluster=utc_text(at_s)))
+        now = format_rfc3339(machine_s) if 0 < machine_s < LATEST_TIME_S else "an impossible time"
+        problems.append(error("clock_differs", where="clock", now=now, cluster=format_rfc3339(at_s)))
     return problems
 
 
@@ -166,7 +168,7 @@ def check_token(
     return token, record
 
 
-def _enrolment(
+def _enrollment(
     view: ClusterView,
     cluster: ClusterSpec,
     cluster_revision: int,
@@ -175,11 +177,11 @@ def _enrolment(
     node: NodeSpec,
     key_hash: str,
     change_context: ChangeContext,
-) -> Change[Enrolled]:
+) -> Transaction[JoinResult]:
     used = replace(record, used_by=key_hash, used_at=change_context.at, node=node.node)
     updated_cluster = replace(cluster, next_node=node.node + 1)
     node_key, name_key = f"{keys.SPEC_NODE}{node.node}", keys.name("node", node.name)
-    change = Change(
+    change = Transaction(
         guards=(
             Unchanged(token.key, token.mod_revision),
             Unchanged(keys.SPEC_CLUSTER, cluster_revision),  # machines join one by one, so addresses stay unique
@@ -200,9 +202,9 @@ def _enrolment(
     )  # fmt: skip
 
 
-def _enrolled(view: ClusterView, cluster: ClusterSpec, node: NodeSpec) -> Enrolled:
+def _enrolled(view: ClusterView, cluster: ClusterSpec, node: NodeSpec) -> JoinResult:
     others = [known.record for number, known in sorted(view.nodes.items()) if number != node.node]
-    return Enrolled(node=node, cluster=cluster, nodes=(*others, node))
+    return JoinResult(node=node, cluster=cluster, nodes=(*others, node))
 
 
 def _delay_problems(view: ClusterView, cluster: ClusterSpec, at_s: float) -> list[Problem]:
@@ -233,7 +235,7 @@ def _delay_problems(view: ClusterView, cluster: ClusterSpec, at_s: float) -> lis
 def _port_problems(request: EnrolmentRequest) -> list[Problem]:
     """Return a problem for each port number that is out of range."""
     ports = {name: getattr(request, name) for name in ("api_port", "heartbeat_port", "client_port", "peer_port")}
-    return [error("port_range", where=name, port=port) for name, port in ports.items() if not 0 < port <= LARGEST_PORT]
+    return [error("port_range", where=name, port=port) for name, port in ports.items() if not 0 < port <= MAX_PORT]
 
 
 def _name_problems(view: ClusterView, name: str) -> list[Problem]:

@@ -22,7 +22,7 @@ from quorate.model.problems import Problem, error, quoted
 from quorate.model.topology import NetworkSpec
 
 
-def with_found_networks(cluster: ClusterSpec, request: EnrolmentRequest) -> EnrolmentRequest:
+def with_detected_networks(cluster: ClusterSpec, request: EnrolmentRequest) -> EnrolmentRequest:
     """Return the request with the machine's address added for each cluster network that it has not named."""
     found = dict(request.networks)
     for network, prefix in cluster.networks.items():

@@ -10,12 +10,12 @@ from collections.abc import Container
 from typing import Final, Literal
 
 from quorate.control.cluster.replace_keys import newest_key_number
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, no_change, put, with_audit_record
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put, with_audit_record
 from quorate.control.execution.context import Context
 from quorate.control.execution.credentials import valid_credentials
 from quorate.control.execution.executor import read_store
 from quorate.control.execution.names import unknown_name
-from quorate.control.execution.read_context import api_addresses, utc_text
+from quorate.control.execution.read_context import api_addresses, format_rfc3339
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Damaged, decode, replace
@@ -26,7 +26,7 @@ from quorate.schema.tokens import NewToken, TokenList, TokenRequest, TokenState,
 from quorate.wire.join_token import JoinToken, encode_token, secret_hash
 
 MAX_TOKEN_HOURS: Final = 24 * 30
-ID_LETTERS: Final = 12
+TOKEN_ID_LENGTH: Final = 12
 
 
 def create_token(
@@ -37,7 +37,7 @@ def create_token(
     fingerprint: bytes,
     secret: bytes,
     credential: str = "",
-) -> Change[NewToken]:
+) -> Transaction[NewToken]:
     """Create a token with which one machine can join. The token contains the API addresses of all nodes.
 
     `credential` is the author's credential. The token is valid only while that is.
@@ -57,9 +57,9 @@ def create_token(
         keys_number=newest_key_number(view),
         credential=credential,
     )
-    token_id = secret_hash(secret)[:ID_LETTERS]
-    expires_at = utc_text(expires_s, "milliseconds")
-    change = Change(
+    token_id = secret_hash(secret)[:TOKEN_ID_LENGTH]
+    expires_at = format_rfc3339(expires_s, "milliseconds")
+    change = Transaction(
         (guard(key, None),), (put(key, record),), NewToken(token=token_text, expires_at=expires_at, id=token_id)
     )
     return with_audit_record(change, change_context, verb="create", kind="token", object_id=token_id, object_name="")
@@ -77,22 +77,24 @@ async def list_tokens(context: Context) -> TokenList:
     return TokenList(tokens=tuple(sorted(shown, key=lambda token: (token.created_at, token.id), reverse=True)))
 
 
-async def stored_key(context: Context, id_begins: str) -> str:
+async def find_token_key(context: Context, id_prefix: str) -> str:
     """Return the store key of the only token whose id has this prefix.
 
     Raises Refused if there is no such token, or more than one. Raises TemporarilyRefused if the store cannot be read.
     """
     stored = await read_store(context, prefixes=(keys.TOKEN,))
-    names = {item.key.removeprefix(keys.TOKEN)[:ID_LETTERS]: item.key for item in stored.items}
-    found = [key for name, key in names.items() if id_begins and name.startswith(id_begins.lower())]
+    names = {item.key.removeprefix(keys.TOKEN)[:TOKEN_ID_LENGTH]: item.key for item in stored.items}
+    found = [key for name, key in names.items() if id_prefix and name.startswith(id_prefix.lower())]
     if len(found) > 1:
-        raise Refused([error("token_ambiguous", where="token", count=len(found), token=quoted(id_begins))])
+        raise Refused([error("token_ambiguous", where="token", count=len(found), token=quoted(id_prefix))])
     if not found:
-        raise Refused([unknown_name("token", id_begins, names, "token")])
+        raise Refused([unknown_name("token", id_prefix, names, "token")])
     return found[0]
 
 
-def revoke_token(view: ClusterView, stored: KeyValue | None, change_context: ChangeContext) -> Change[ChangeResult]:
+def revoke_token(
+    view: ClusterView, stored: KeyValue | None, change_context: ChangeContext
+) -> Transaction[ChangeResult]:
     """Revoke a token, so that nobody can join with it.
 
     A token that was used cannot be revoked. The node that joined with the token can be evicted instead. After that, the
@@ -100,7 +102,7 @@ def revoke_token(view: ClusterView, stored: KeyValue | None, change_context: Cha
     """
     if stored is None:
         raise Refused([error("token_unknown", where="token")])
-    token_id = stored.key.removeprefix(keys.TOKEN)[:ID_LETTERS]
+    token_id = stored.key.removeprefix(keys.TOKEN)[:TOKEN_ID_LENGTH]
     done = ChangeResult(id=token_id, name=token_id)
     record = _record(stored)
     if record is None:
@@ -113,7 +115,7 @@ def revoke_token(view: ClusterView, stored: KeyValue | None, change_context: Cha
     if record.used_by or record.revoked_at or record.expires_s < change_context.at_s:
         return no_change(replace(done, changed=False))
     revoked = replace(record, revoked_by=change_context.author, revoked_at=change_context.at)
-    change = Change((Unchanged(stored.key, stored.mod_revision),), (put(stored.key, revoked),), done)
+    change = Transaction((Unchanged(stored.key, stored.mod_revision),), (put(stored.key, revoked),), done)
     return with_audit_record(change, change_context, verb="revoke", kind="token", object_id=token_id, object_name="")
 
 
@@ -125,7 +127,7 @@ def _record(item: KeyValue) -> TokenRecord | None:
 
 
 def _view(view: ClusterView, item: KeyValue, valid: Container[str], now_s: float) -> TokenView:
-    token_id = item.key.removeprefix(keys.TOKEN)[:ID_LETTERS]
+    token_id = item.key.removeprefix(keys.TOKEN)[:TOKEN_ID_LENGTH]
     record = _record(item)
     if record is None:
         return TokenView(id=token_id, state="damaged")
@@ -142,7 +144,7 @@ def _view(view: ClusterView, item: KeyValue, valid: Container[str], now_s: float
         use=record.use,
         created_at=record.created_at,
         author=record.author,
-        expires_at=utc_text(record.expires_s, "milliseconds"),
+        expires_at=format_rfc3339(record.expires_s, "milliseconds"),
         used_at=record.used_at,
         node=_node_name(view, record),
         revoked_at=record.revoked_at,

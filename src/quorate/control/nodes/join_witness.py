@@ -8,7 +8,7 @@ from __future__ import annotations
 import ipaddress
 
 from quorate.control.cluster.replace_keys import newest_key_number
-from quorate.control.execution.change import Change, ChangeContext, delete, no_change, put, with_audit_record
+from quorate.control.execution.change import ChangeContext, Transaction, delete, no_change, put, with_audit_record
 from quorate.control.execution.names import name_problems
 from quorate.control.nodes.join import author_guards, check_token, time_problems
 from quorate.core.cluster_view import ClusterView
@@ -33,13 +33,13 @@ class WitnessedCluster(Value, frozen=True, kw_only=True):
     nodes: tuple[WitnessedNode, ...]
 
 
-def enrol_witness(
+def enroll_witness(
     view: ClusterView,
     request: WitnessRequest,
     token: KeyValue | None,
     key_hash: str | None,
     change_context: ChangeContext,
-) -> Change[WitnessedCluster]:
+) -> Transaction[WitnessedCluster]:
     """Record a new witness host, and mark its token as used.
 
     Raises Refused with everything that prevents the enrollment. A machine that repeats its request gets the same
@@ -89,7 +89,7 @@ def enrol_witness(
         for other, known in view.witnesses.items()
         if other != key_hash and known.record.endpoint == enrolled.endpoint
     ]
-    change = Change(
+    change = Transaction(
         (Unchanged(token.key, token.mod_revision), guard(key, previous), *author),
         (put(token.key, used), put(key, enrolled), *map(delete, replaced)),
         result,
@@ -114,9 +114,9 @@ def witnessed_node(spec: NodeSpec) -> WitnessedNode:
     )
 
 
-def record_keys(
+def record_witness_keys(
     view: ClusterView, key_hash: str | None, key_status: KeyStatus, change_context: ChangeContext
-) -> Change[EnrolledWitness]:
+) -> Transaction[EnrolledWitness]:
     """Record a witness host's progress in rotating the shared keys.
 
     Raises Refused if the machine is not a witness host of this cluster.
@@ -128,12 +128,12 @@ def record_keys(
     if not _gets_keys(view, known.record):
         raise Refused([error("witness_outdated", where="certificate_request", witness=known.record.name)])
     known_status, key = view.key_statuses.get(QUORUM_VOTER), keys.status(QUORUM_VOTER, "keys")
-    if not is_used_witness(view, key_hash or "") or (known_status is not None and known_status.record == key_status):
+    if not is_active_witness(view, key_hash or "") or (known_status is not None and known_status.record == key_status):
         return no_change(known.record)
-    return Change((guard(key, known_status),), (put(key, key_status),), known.record)
+    return Transaction((guard(key, known_status),), (put(key, key_status),), known.record)
 
 
-def is_used_witness(view: ClusterView, key_hash: str) -> bool:
+def is_active_witness(view: ClusterView, key_hash: str) -> bool:
     """Return True if the machine with this public key is the witness host that the cluster uses now."""
     known = view.witnesses.get(key_hash)
     return known is not None and known.record.endpoint == view.quorum_spec.path

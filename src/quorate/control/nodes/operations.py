@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import assert_never
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, with_audit_record
-from quorate.control.execution.combine import CombinedChange
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit_record
+from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.context import Context
-from quorate.control.execution.read_context import as_of, utc_text
+from quorate.control.execution.read_context import as_of, format_rfc3339
 from quorate.control.groups.move import cancel_move
 from quorate.control.nodes.pause_drain_stop import resume_node
 from quorate.core.cluster_view import ClusterView
@@ -27,11 +27,11 @@ from quorate.schema.nodes import ResumeRequest
 
 def list_operations(context: Context) -> OperationList:
     """Return the operations in progress, oldest first."""
-    found = sorted(_under_way(context.view), key=lambda one: one.id)
+    found = sorted(_in_progress(context.view), key=lambda one: one.id)
     return OperationList(as_of=as_of(context), operations=tuple(found))
 
 
-def _under_way(view: ClusterView) -> Iterator[Operation]:
+def _in_progress(view: ClusterView) -> Iterator[Operation]:
     for group, intent in view.intents.items():
         move = intent.record.move
         if move is not None and not move.cancels and group in view.groups:
@@ -74,26 +74,26 @@ def _operation(
         to=node_name(view, to) if to else "",
         author=author,
         reason=reason,
-        began_at=utc_text(change_id_time_s(id) or 0.0),
+        began_at=format_rfc3339(change_id_time_s(id) or 0.0),
     )
 
 
-def cancel_operation(view: ClusterView, operation: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def cancel_operation(view: ClusterView, operation: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Cancel the operation with this id: a move, a drain, or an eviction whose node still has groups.
 
     One change can move several groups. They then share the id, and all their moves are canceled. Raises Refused if no
     such operation is in progress, or if it cannot be canceled.
     """
-    found = [one for one in _under_way(view) if one.id == operation]
+    found = [one for one in _in_progress(view) if one.id == operation]
     if not found:
         raise Refused([error("operation_not_under_way", where="id", id=quoted(operation))])
     if len(found) == 1:
         return _cancel(view, found[0], change_context)
-    combined = CombinedChange(view)
+    combined = TransactionBuilder(view)
     for one in found:
         combined.add(_cancel(combined.view, one, change_context))
     names = tuple(one.name for one in found)
-    change = combined.change(ChangeResult(id=operation, name=", ".join(names)))
+    change = combined.build(ChangeResult(id=operation, name=", ".join(names)))
     return with_audit_record(
         change,
         change_context,
@@ -105,7 +105,7 @@ def cancel_operation(view: ClusterView, operation: str, change_context: ChangeCo
     )
 
 
-def _cancel(view: ClusterView, operation: Operation, change_context: ChangeContext) -> Change[ChangeResult]:
+def _cancel(view: ClusterView, operation: Operation, change_context: ChangeContext) -> Transaction[ChangeResult]:
     match operation.verb:
         case "move" | "online":
             return cancel_move(view, operation.name, change_context)

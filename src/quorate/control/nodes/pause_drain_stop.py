@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
 from quorate.control.execution.lookup import find_node, require
-from quorate.control.execution.names import name_keys, name_problems, name_taken
+from quorate.control.execution.names import name_problems, name_taken, rename_index_entry
 from quorate.control.groups.durability import with_renamed_node
 from quorate.control.groups.writes import change_node_intent
 from quorate.core.cluster_view import ClusterView
@@ -30,7 +30,7 @@ from quorate.schema.changes import ChangeResponse, NewName
 from quorate.schema.nodes import DrainRequest, ResumeRequest
 
 
-def pause_node(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def pause_node(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Pause a node. A paused node takes no new groups, but its own groups keep running."""
     node = require(find_node, view, name)
     intent = view.node_intent(node.node)
@@ -42,7 +42,7 @@ def pause_node(view: ClusterView, name: str, change_context: ChangeContext) -> C
 
 def resume_node(
     view: ClusterView, name: str, request: ResumeRequest, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Let a paused or drained node take groups again.
 
     The command also cancels a drain of the node, and an eviction that still waits for groups to move away.
@@ -76,7 +76,7 @@ def resume_node(
 
 def drain_node(
     view: ClusterView, name: str, request: DrainRequest, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Pause a node, and move all its groups away.
 
     The groups move to the given target node. Without a target, each group moves to its own best node.
@@ -114,7 +114,9 @@ RECORDING_PROBLEMS: Final = {
 """Codes of problems that prevent the cluster from recording a stop, but do not prevent the stop itself."""
 
 
-def rename_node(view: ClusterView, name: str, request: NewName, change_context: ChangeContext) -> Change[ChangeResult]:
+def rename_node(
+    view: ClusterView, name: str, request: NewName, change_context: ChangeContext
+) -> Transaction[ChangeResult]:
     """Rename a node.
 
     Nodes identify each other by number and address. Resource properties that refer to the node are updated.
@@ -130,11 +132,11 @@ def rename_node(view: ClusterView, name: str, request: NewName, change_context: 
     if request.name == node.name:
         return no_change(ChangeResult(id=str(node.node), name=node.name, changed=False))
     key = f"{keys.SPEC_NODE}{node.node}"
-    guards, writes = name_keys("node", str(node.node), node.name, request.name)
+    guards, writes = rename_index_entry("node", str(node.node), node.name, request.name)
     for spec in with_renamed_node(view, node.name, request.name):
         guards = (*guards, guard(keys.SPEC_RESOURCE + spec.id, view.resources[spec.id]))
         writes = (*writes, put(keys.SPEC_RESOURCE + spec.id, spec))
-    change = Change(
+    change = Transaction(
         (guard(key, view.nodes[node.node]), *guards),
         (put(key, replace(node, name=request.name)), *writes),
         ChangeResult(id=str(node.node), name=request.name),
@@ -142,12 +144,12 @@ def rename_node(view: ClusterView, name: str, request: NewName, change_context: 
     return audited(change, change_context, "rename", "node", f"it was {node.name}")
 
 
-def stop_node(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def stop_node(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Stop a node cleanly. The groups of the node first move to other nodes."""
     return _stop(view, _node_that_is_up(view, name), change_context, restart=False)
 
 
-def restart_node(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def restart_node(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Stop a node cleanly, and restart it with the version that is installed on its machine."""
     node = _node_that_is_up(view, name)
     if not software_of(view, node.node).can_restart:
@@ -167,7 +169,9 @@ def _node_that_is_up(view: ClusterView, name: str) -> NodeSpec:
     return node
 
 
-def _stop(view: ClusterView, node: NodeSpec, change_context: ChangeContext, *, restart: bool) -> Change[ChangeResult]:
+def _stop(
+    view: ClusterView, node: NodeSpec, change_context: ChangeContext, *, restart: bool
+) -> Transaction[ChangeResult]:
     intent = view.node_intent(node.node)
     wanted = replace(intent, stopping=True, restarting=restart)
     if intent == wanted:

@@ -10,8 +10,8 @@ that the other removes.
 
 from __future__ import annotations
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
-from quorate.control.execution.group_state import label_problems
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
+from quorate.control.execution.group_state import removed_label_problems
 from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import name_problems
 from quorate.core.cluster_view import ClusterView
@@ -29,7 +29,7 @@ from quorate.schema.changes import PropertyChange
 
 def change_node(
     view: ClusterView, name: str, request: PropertyChange, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Set the weight, the site, the fault domains, the labels or the capacity of a node.
 
     A node with weight 1 may vote. A node with weight 0 never votes, but does everything else.
@@ -49,11 +49,11 @@ def change_node(
     if changed == node:
         return no_change(replace(done, changed=False))
     found = weight_problems(view, node) if changed.weight == 0 != node.weight else []
-    found += label_problems(view, node, changed)
+    found += removed_label_problems(view, node, changed)
     if has_errors(found):
         raise Refused(found)
     key = f"{keys.SPEC_NODE}{node.node}"
-    change = Change(
+    change = Transaction(
         guards=(
             *(guard(f"{keys.SPEC_NODE}{n}", known) for n, known in sorted(view.nodes.items())),
             guard(keys.SPEC_FAULT_DOMAINS, view.fault_domains),

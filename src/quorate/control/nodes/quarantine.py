@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, audited, no_change, put
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
 from quorate.control.execution.lookup import find_node, require
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
@@ -10,7 +10,7 @@ from quorate.model.base import replace
 from quorate.model.records import guard
 
 
-def clear_quarantine(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def clear_quarantine(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Clear the recorded failures of a node, so that it can be admitted immediately (behaviours 02 §6)."""
     node = require(find_node, view, name)
     known = view.node_failures.get(node.node)
@@ -18,5 +18,5 @@ def clear_quarantine(view: ClusterView, name: str, change_context: ChangeContext
     if known is None or not known.record.failures:
         return no_change(replace(done, changed=False))
     key = f"{keys.NODE_FAILURES}{node.node}"
-    change = Change((guard(key, known),), (put(key, replace(known.record, failures=())),), done)
+    change = Transaction((guard(key, known),), (put(key, replace(known.record, failures=())),), done)
     return audited(change, change_context, "clear-quarantine", "node")

@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult, no_change
-from quorate.control.execution.lookup import duplicate_nodes, find_node, require
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change
+from quorate.control.execution.lookup import duplicate_node_problems, find_node, require
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.control.groups.writes import change_node_intent
 from quorate.core.cluster_view import ClusterView
@@ -30,7 +30,7 @@ from quorate.schema.nodes import RebuildRequest
 
 def rebuild_member(
     view: ClusterView, name: str, request: RebuildRequest, change_context: ChangeContext
-) -> Change[ChangeResult]:
+) -> Transaction[ChangeResult]:
     """Request that a node's etcd member be rebuilt from the data of the other members."""
     node = require(find_node, view, name)
     intent = view.node_intent(node.node)
@@ -50,7 +50,7 @@ def _problems(view: ClusterView, node: NodeSpec, *, force: bool) -> list[Problem
     if not node.votes:
         return [error("member_without_vote", where="node", node=node.name)]
     found = [
-        problem for problem in duplicate_nodes(view) if problem.where == f"node.{node.name}"
+        problem for problem in duplicate_node_problems(view) if problem.where == f"node.{node.name}"
     ]  # the second machine may get the new member
     found += installed_etcd_problems(view, node.node)  # a new member would not run either
     status = view.store_member_status(node.node)
@@ -68,7 +68,7 @@ def _problems(view: ClusterView, node: NodeSpec, *, force: bool) -> list[Problem
     return found
 
 
-def node_rebuilt(node: int) -> Condition:
+def until_member_rebuilt(node: int) -> Condition:
     """Return a condition that is met when the node's new etcd member has a vote and is healthy."""
 
     def check(view: ClusterView) -> Outcome:
@@ -81,7 +81,7 @@ def node_rebuilt(node: int) -> Condition:
     return check
 
 
-def older_problem(name: str, what: str) -> Problem:
+def member_older_problem(name: str, what: str) -> Problem:
     """Return the problem that an etcd member must not run, because its disk has older data than before.
 
     The node reports this problem itself when it cannot reach the store.
@@ -89,7 +89,7 @@ def older_problem(name: str, what: str) -> Problem:
     return error("store_member_older", where="store", node=name, why=what)
 
 
-def failing_problem(name: str, status: MemberStatus) -> Problem:
+def member_failure_problem(name: str, status: MemberStatus) -> Problem:
     """Return the problem that describes why an etcd member is failing."""
     where, why = f"node.{name}", status.detail or "no response"
     if status.port:
@@ -103,7 +103,7 @@ def failing_problem(name: str, status: MemberStatus) -> Problem:
             return error("store_member_fails", where=where, node=name, why=why)
 
 
-def task_problem(name: str, failed_tasks: Mapping[str, str]) -> Problem:
+def failed_tasks_problem(name: str, failed_tasks: Mapping[str, str]) -> Problem:
     """Return the problem of a node whose background tasks have failed. `failed_tasks` maps them to error classes."""
     tasks = ", ".join(f"{task} ({kind})" for task, kind in failed_tasks.items())
     return warning("tasks_failed", where=f"node.{name}", node=name, tasks=tasks)
@@ -119,7 +119,7 @@ def member_problems(view: ClusterView) -> list[Problem]:
             found.append(warning("member_rebuilt", where=where, node=name))
         elif status is not None and status.fails:
             # The version of etcd explains the failure, and has its own problem.
-            found += [] if installed_etcd_problems(view, node) else [failing_problem(name, status)]
+            found += [] if installed_etcd_problems(view, node) else [member_failure_problem(name, status)]
         elif status is not None and status.data_difference:
             found.append(error("store_members_disagree", where=where, node=name, difference=status.data_difference))
         elif status is not None and status.slow_ms:
@@ -127,7 +127,7 @@ def member_problems(view: ClusterView) -> list[Problem]:
         if status is not None and status.lost_changes is not None:
             found.append(status.lost_changes)
         if status is not None and status.failed_tasks:
-            found.append(task_problem(name, status.failed_tasks))
+            found.append(failed_tasks_problem(name, status.failed_tasks))
         for disk in status.full_disks if status is not None else ():
             what, option = ("inodes", "-i") if disk.of_inodes else ("space", "-h")
             if disk.resource:

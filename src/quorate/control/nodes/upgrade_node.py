@@ -5,7 +5,7 @@ The command only writes the request. The node executes it when its turn comes (`
 
 from __future__ import annotations
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.lookup import find_node, require
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.control.groups.writes import change_node_intent, guard_node_intent
@@ -19,7 +19,7 @@ from quorate.model.nodes import UpgradeRequest
 from quorate.model.problems import Problem, Refused, error, warning
 
 
-def upgrade_node(view: ClusterView, name: str, change_context: ChangeContext) -> Change[ChangeResult]:
+def upgrade_node(view: ClusterView, name: str, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Request that the node switch to the installed version. All its groups stay online."""
     node = require(find_node, view, name)
     member = view.authority.up().get(node.node)
@@ -38,7 +38,7 @@ def upgrade_node(view: ClusterView, name: str, change_context: ChangeContext) ->
     return change_node_intent(view, node, wanted, change_context, "upgrade", operation=request.id, guards=others)
 
 
-def node_upgraded(node: int) -> Condition:
+def until_node_upgraded(node: int) -> Condition:
     """Return a condition that is met when the node runs the installed version. It fails if the upgrade does."""
 
     def check(view: ClusterView) -> Outcome:

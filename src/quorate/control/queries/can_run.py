@@ -58,7 +58,7 @@ def build_preflight(context: Context, request: CanRunRequest) -> tuple[Preflight
     return PreflightRequest(type=manifest.name, name=request.name, properties=properties), targets
 
 
-def show_checks(
+def show_preflight(
     context: Context,
     request: CanRunRequest,
     preflight: PreflightRequest,

@@ -11,10 +11,10 @@ from collections.abc import Iterator
 from prometheus_client.core import GaugeMetricFamily, Metric
 
 from quorate.control.execution.context import Context
-from quorate.control.execution.group_state import assignment_of, state_of, state_of_resource
+from quorate.control.execution.group_state import assignment_of, state_of_group, state_of_resource
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.queries.objects import node_state
-from quorate.control.queries.stale_data import SILENT_S
+from quorate.control.queries.stale_data import STALE_AFTER_S
 from quorate.core.checks import check_report
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import working_nodes
@@ -28,7 +28,7 @@ from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.resources.copies import stored_id
 
 
-def describes_cluster(context: Context) -> bool:
+def exports_cluster_metrics(context: Context) -> bool:
     """Return True if this node is the coordinator, or receives no heartbeats from one."""
     report = context.report()
     heard = report.heard if report is not None else ()
@@ -58,13 +58,13 @@ def cluster_metrics(context: ReadContext, heard: frozenset[int], *, has_lease: b
 
 
 def _quorum_metrics(context: ReadContext, heard: frozenset[int]) -> Iterator[Metric]:
-    now, is_answering = quorum_status(context.view), context.cache_age_s() < SILENT_S
+    now, is_reachable = quorum_status(context.view), context.cache_age_s() < STALE_AFTER_S
     # If the store is unreachable, its records are stale, and only heartbeats show which nodes are up.
-    up = now.up if is_answering else now.up & (heard | {QUORUM_VOTER})
+    up = now.up if is_reachable else now.up & (heard | {QUORUM_VOTER})
     yield GaugeMetricFamily(
         "quorate_cluster_has_quorum",
         "1 if the cluster has a majority of its voters. Otherwise nobody can change it, and no group fails over.",
-        is_answering and now.further >= 0,
+        is_reachable and now.further >= 0,
     )
     yield GaugeMetricFamily("quorate_cluster_voters", "The number of voters.", len(now.voters))
     yield GaugeMetricFamily("quorate_cluster_voters_up", "The number of voters that are up.", len(up))
@@ -72,7 +72,7 @@ def _quorum_metrics(context: ReadContext, heard: frozenset[int]) -> Iterator[Met
     yield GaugeMetricFamily(
         "quorate_cluster_further_losses",
         "The number of voters that can still be lost before the quorum is lost.",
-        max(now.further, 0) if is_answering else 0,
+        max(now.further, 0) if is_reachable else 0,
     )
 
 
@@ -183,7 +183,7 @@ def _states(context: ReadContext, only: frozenset[int] | None) -> Iterator[Metri
         owner = names.get(assignment.owner, "") if assignment is not None else ""
         if only is not None and not owner:
             continue
-        groups.add_metric((name, owner, state_of(view, group)), 1)
+        groups.add_metric((name, owner, state_of_group(view, group)), 1)
         for member in view.resources_of.get(group, {}).values():
             resources.add_metric((known.record.name, member.name, state_of_resource(view, member)), 1)
     yield from (groups, resources, instances)

@@ -9,7 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from quorate.control.execution.group_state import assignment_of, most_active, state_of, state_of_resource
+from quorate.control.execution.group_state import (
+    assignment_of,
+    representative_resource,
+    state_of_group,
+    state_of_resource,
+)
 from quorate.control.execution.lookup import (
     find_group,
     find_group_or_instance,
@@ -42,7 +47,7 @@ MAX_HEADLINE_NAMES: Final = 4
 """The maximum number of nodes or groups that a headline names. Beyond that, it gives their count."""
 
 
-def now(context: ReadContext) -> DecisionTime:
+def decision_time_now(context: ReadContext) -> DecisionTime:
     """Return the current `DecisionTime`, as far as this node knows it."""
     return decision_time_at(context.view, context.wall_time_s(), {})
 
@@ -53,8 +58,8 @@ def explain_group_view(context: ReadContext, name: str) -> GroupExplanation:
     spec = find_group_or_instance(context.view, name, []) or (
         instance[0] if instance else require(find_group, context.view, name)
     )
-    found = explain_group(context.view, spec.id, now(context))
-    state = state_of(context.view, spec.id)
+    found = explain_group(context.view, spec.id, decision_time_now(context))
+    state = state_of_group(context.view, spec.id)
     headline, earlier = _group_headline(context.view, spec.id, found, state)
     is_moving = (assignment := assignment_of(context.view, spec.id)) is not None and assignment.phase == "stop"
     findings = () if is_moving and len(found.why_not_running) == 1 else found.findings  # the headline covers the move
@@ -136,8 +141,8 @@ def explain_node_view(context: ReadContext, name: str) -> NodeExplanation:
     """Explain why a node is in its state. Raises Refused if there is no such node."""
     spec = require(find_node, context.view, name)
     view = context.view
-    found = explain_node(view, spec.node, now(context))
-    states = {known.record.name: state_of(view, group) for group, known in view.groups.items()}
+    found = explain_node(view, spec.node, decision_time_now(context))
+    states = {known.record.name: state_of_group(view, group) for group, known in view.groups.items()}
     online = [one.group for one in found.hosts if states[one.group] == "online"]
     is_idle = not found.hosts and spec.node in view.authority.up() and not view.node_intent(spec.node).drain
     runs = f" It runs {_some(online, 'group')}." if online else " It has no groups." if is_idle else ""
@@ -156,8 +161,8 @@ def explain_node_view(context: ReadContext, name: str) -> NodeExplanation:
 
 def explain_resource_view(context: ReadContext, name: str) -> ResourceExplanation:
     """Explain why a resource is in its state. Raises Refused if there is no such resource."""
-    spec = most_active(context.view, require(find_instance_resource, context.view, name))
-    found = explain_resource(context.view, spec, now(context))
+    spec = representative_resource(context.view, require(find_instance_resource, context.view, name))
+    found = explain_resource(context.view, spec, decision_time_now(context))
     state, assignment = state_of_resource(context.view, spec), assignment_of(context.view, spec.group)
     is_placed = assignment is not None and context.view.owner_is_up(assignment) and state != "offline"
     on = f" on {node_name(context.view, assignment.owner)}" if assignment is not None and is_placed else ""

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final, Literal
 
-from quorate.control.execution.group_state import assignment_of, most_active, shown_status
+from quorate.control.execution.group_state import assignment_of, representative_resource, shown_status
 from quorate.control.groups.resource_maintenance import describe_maintenance
 from quorate.control.local_time import decision_time_at, format_at_time
 from quorate.core.cluster_view import ClusterView
@@ -92,7 +92,7 @@ def _flags(view: ClusterView, resource: ResourceSpec) -> Iterator[tuple[Flag, st
         yield "network_failure", status.detail
     if wanted and status.exhausted and status.state in STOPPED_STATES:
         yield ("failed_for_good" if resource.critical else "failed_not_critical"), status.detail
-    if on_probation(view, most_active(view, resource)):
+    if on_probation(view, representative_resource(view, resource)):
         yield "on_probation", "it has not been online yet with its current configuration"
 
 
@@ -108,7 +108,7 @@ def failure_problems(view: ClusterView, wall_s: float, outages: Sequence[Problem
             continue  # its instances are listed among the resources
         status = shown_status(view, resource)
         found += check_warnings(view, resource, status) + _restart_warnings(view, resource, status, wall_s)
-        found += _waiting_warnings(view, resource, status)
+        found += _pending_change_warnings(view, resource, status)
         if not (status.exhausted or status.flags.embedded):
             continue  # nothing to report; probation alone is no problem
         flags, name, detail = (
@@ -129,7 +129,7 @@ def failure_problems(view: ClusterView, wall_s: float, outages: Sequence[Problem
     return found
 
 
-def _waiting_warnings(view: ClusterView, resource: ResourceSpec, status: ResourceStatus) -> list[Problem]:
+def _pending_change_warnings(view: ClusterView, resource: ResourceSpec, status: ResourceStatus) -> list[Problem]:
     """Return a warning if a resource runs with old settings.
 
     A mistake in the new ones would only show in a failover.

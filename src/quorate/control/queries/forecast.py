@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from quorate.control.execution.lookup import find_nodes
 from quorate.control.execution.names import unknown_name
 from quorate.control.execution.read_context import ReadContext, as_of
-from quorate.control.queries.explain import now
+from quorate.control.queries.explain import decision_time_now
 from quorate.control.queries.objects import view_reasons
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fault_domains import fault_domains, nodes_inside
@@ -33,12 +33,12 @@ def preview_of(context: ReadContext, changed_view: ClusterView, of: str, *, has_
 
     The prediction modifies `changed_view`, so the caller cannot reuse it.
     """
-    current, decision_time, seen = context.view.copy_with_writes(()), now(context), as_of(context)
+    current, decision_time, seen = context.view.copy_with_writes(()), decision_time_now(context), as_of(context)
     found = predict(current, changed_view, decision_time)
     return replace(_preview_with_names(current, changed_view, found, seen, of), has_changes=has_changes)
 
 
-def node_loss(context: ReadContext, names: str) -> Preview:
+def preview_node_loss(context: ReadContext, names: str) -> Preview:
     """Predict what would happen if one or more nodes were lost at the same time.
 
     The names are separated by commas. Raises Refused if a name is unknown.
@@ -51,7 +51,7 @@ def node_loss(context: ReadContext, names: str) -> Preview:
     return _loss(context, frozenset(lost), f"the loss of {'nodes' if len(lost) > 1 else 'node'} {shown}")
 
 
-def quorum_loss(context: ReadContext) -> Preview:
+def preview_quorum_loss(context: ReadContext) -> Preview:
     """Return what would happen if the quorum resource or the witness were lost.
 
     Raises Refused if the cluster has neither a quorum resource nor a witness.
@@ -71,7 +71,7 @@ def _has_quorum_resource(view: ClusterView) -> bool:
     return QUORUM_VOTER in view.authority.voters or view.quorum_spec.model == "light_witness"
 
 
-def site_loss(context: ReadContext, name: str) -> Preview:
+def preview_site_loss(context: ReadContext, name: str) -> Preview:
     """Return what would happen if all nodes of a site were lost. Raises Refused if there is no such site."""
     sites = sites_of(context.view)
     nodes = next((nodes for site, nodes in sites.items() if site.casefold() == name.casefold()), None)
@@ -82,7 +82,7 @@ def site_loss(context: ReadContext, name: str) -> Preview:
     return _loss(context, nodes, f"the loss of site {name}")
 
 
-def domain_loss(context: ReadContext, name: str) -> Preview:
+def preview_domain_loss(context: ReadContext, name: str) -> Preview:
     """Predict what would happen if all nodes of a fault domain were lost. Raises Refused if it does not exist."""
     domains = fault_domains(context.view)
     one = domains.get(name.casefold())
@@ -102,13 +102,13 @@ def sites_of(view: ClusterView) -> dict[str, frozenset[int]]:
     spellings: dict[str, str] = {}
     found: dict[str, frozenset[int]] = {}
     for node, known in sorted(view.nodes.items()):
-        word = spellings.setdefault(known.record.site.casefold(), known.record.site)
-        found[word] = found.get(word, frozenset()) | {node}
+        spelling = spellings.setdefault(known.record.site.casefold(), known.record.site)
+        found[spelling] = found.get(spelling, frozenset()) | {node}
     return found
 
 
 def _loss(context: ReadContext, lost: frozenset[int], of: str) -> Preview:
-    current, decision_time, seen = context.view.copy_with_writes(()), now(context), as_of(context)
+    current, decision_time, seen = context.view.copy_with_writes(()), decision_time_now(context), as_of(context)
     found = loss_of(current, lost, decision_time)
     return replace(
         _preview_with_names(current, current, found.prediction, seen, of),
@@ -121,7 +121,7 @@ def _loss(context: ReadContext, lost: frozenset[int], of: str) -> Preview:
 
 def forecast(context: ReadContext) -> Forecast:
     """Return what would happen if any one node, any one fault domain or the quorum resource were lost now."""
-    current, decision_time, seen = context.view.copy_with_writes(()), now(context), as_of(context)
+    current, decision_time, seen = context.view.copy_with_writes(()), decision_time_now(context), as_of(context)
     usual = usual_course(current, decision_time)
     losses = (
         _loss_view(current, seen, kind, name, loss_of(current, lost, decision_time, usual))

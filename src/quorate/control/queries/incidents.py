@@ -5,9 +5,9 @@
 
 from __future__ import annotations
 
-from quorate.control.execution.list_part import ListPart
+from quorate.control.execution.list_part import PageRequest
 from quorate.control.execution.lookup import find_group, find_incident, require
-from quorate.control.execution.read_context import ReadContext, as_of, utc_text
+from quorate.control.execution.read_context import ReadContext, as_of, format_rfc3339
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model.incident import Incident, incident_sort_key
@@ -15,7 +15,7 @@ from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.schema.incidents import IncidentGroupView, IncidentLine, IncidentList, IncidentView
 
 
-def list_incidents(context: ReadContext, part: ListPart, group: str) -> IncidentList:
+def list_incidents(context: ReadContext, part: PageRequest, group: str) -> IncidentList:
     """Return the recorded incidents, or only those that affected the named group, newest first.
 
     The group may have been deleted since. Raises Refused if there is neither such an incident nor such a group, or if
@@ -29,7 +29,7 @@ def list_incidents(context: ReadContext, part: ListPart, group: str) -> Incident
     lines = tuple(
         IncidentLine(
             id=incident.id,
-            at=utc_text(incident.began_s, "milliseconds"),
+            at=format_rfc3339(incident.began_s, "milliseconds"),
             cause=incident.cause,
             nodes=tuple(node_name(context.view, node) for node in incident.nodes),
             has_recovered=incident.has_recovered,
@@ -64,7 +64,7 @@ def show_incident(context: ReadContext, incident: str) -> IncidentView:
     return IncidentView(
         as_of=as_of(context),
         id=found.id,
-        at=utc_text(found.began_s, "milliseconds"),
+        at=format_rfc3339(found.began_s, "milliseconds"),
         cause=found.cause,
         nodes=tuple(node_name(view, node) for node in found.nodes),
         sentence=found.sentence,

@@ -6,7 +6,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.executor import read_store
 from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.lookup import find_resource, require
-from quorate.control.execution.read_context import as_of, utc_text
+from quorate.control.execution.read_context import as_of, format_rfc3339
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model import keys
@@ -45,10 +45,10 @@ def _view(run: JobRun, *, runs: bool) -> JobRunView:
     if run.ended_s:
         state = "succeeded" if run.succeeded else "failed"
     return JobRunView(
-        due_at=utc_text(run.due_s),
+        due_at=format_rfc3339(run.due_s),
         cause=run.cause,
         node=run.node,
-        began_at=utc_text(run.began_s),
+        began_at=format_rfc3339(run.began_s),
         duration_s=round(run.ended_s - run.began_s, 3) if run.ended_s else None,
         state=state,
         result=run.result,

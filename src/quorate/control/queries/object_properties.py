@@ -11,12 +11,12 @@ from quorate.model.common_properties import CLASSES, values_of
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue
 from quorate.schema.properties import ObjectProperties, PropertyView
 
-Effective = dict[str, tuple[PropertyValue, str]]
+EffectiveValues = dict[str, tuple[PropertyValue, str]]
 """The effective values that do not come from the object itself, each with its source."""
 
 
 def object_properties(
-    kind: str, name: str, record: Value | None, other: Effective, shown: dict[str, PropertyValue]
+    kind: str, name: str, record: Value | None, other: EffectiveValues, shown: dict[str, PropertyValue]
 ) -> ObjectProperties:
     """Return all properties of an object.
 

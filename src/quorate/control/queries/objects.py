@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import assert_never
 
-from quorate.control.execution.group_state import assignment_of, shown_status, state_of, state_of_resource
-from quorate.control.execution.list_part import WHOLE_LIST, ListPart, choose_by_name
+from quorate.control.execution.group_state import assignment_of, shown_status, state_of_group, state_of_resource
+from quorate.control.execution.list_part import WHOLE_LIST, PageRequest, page_by_name
 from quorate.control.execution.lookup import (
     find_group_or_instance,
     find_instance_resource,
@@ -19,7 +19,7 @@ from quorate.control.execution.lookup import (
     require,
 )
 from quorate.control.execution.node_values import with_node_names
-from quorate.control.execution.read_context import ReadContext, TypedReadContext, as_of, utc_text
+from quorate.control.execution.read_context import ReadContext, TypedReadContext, as_of, format_rfc3339
 from quorate.control.groups.group_sets import provider_name
 from quorate.control.groups.resource_definition import type_defaults
 from quorate.control.queries.failures import (
@@ -81,7 +81,7 @@ def node_state(view: ClusterView, node: int, wall_s: float) -> NodeState:
         return "stopping"
     if node in view.lapsed_nodes and node not in possibly_down(view):  # there, *down* would promise a takeover
         return "joining" if node in view.authority.joins else "down"
-    if intent.drain and _owns_wanted(view, node):
+    if intent.drain and _owns_groups(view, node):
         return "draining"
     return "paused" if intent.paused else "up"
 
@@ -100,10 +100,10 @@ def _state_since(view: ClusterView, node: int, state: NodeState) -> str:
             at_s = 0.0
         case _:
             assert_never(state)
-    return utc_text(at_s) if at_s else ""
+    return format_rfc3339(at_s) if at_s else ""
 
 
-def _owns_wanted(view: ClusterView, node: int) -> bool:
+def _owns_groups(view: ClusterView, node: int) -> bool:
     return any(known.record.owner == node for group, known in view.assignments.items() if group in view.groups)
 
 
@@ -152,7 +152,7 @@ def view_node(context: ReadContext, node: int, *, with_defaults: bool = False) -
         lowest_release=software_of(view, node).lowest_release,
         etcd=software_of(view, node).etcd.running,
         installed_etcd=software_of(view, node).etcd.installed,
-        quarantined_until=utc_text(kept_out.until_s) if kept_out is not None else "",
+        quarantined_until=format_rfc3339(kept_out.until_s) if kept_out is not None else "",
         failures=len(failures_of(view, node).failures),
         capacity=spec.capacity,
         free_capacity={name: amount - used.get(name, 0) for name, amount in spec.capacity.items()},
@@ -192,11 +192,11 @@ def view_resource(view: ClusterView, spec: ResourceSpec) -> ResourceView:
         health_check=check_state_text(spec, status),
         restarts=status.completed_restarts,
         failures=failure_counts(view, spec),
-        changed_at=utc_text(status.changed_at_s) if status.changed_at_s else "",
+        changed_at=format_rfc3339(status.changed_at_s) if status.changed_at_s else "",
         last_failure=status.last_failure,
-        failed_at=utc_text(status.failed_at_s) if status.failed_at_s else "",
-        restart_at=utc_text(status.restart_at_s) if status.restart_at_s else "",
-        retry_at=utc_text(status.retry_at_s) if status.retry_at_s else "",
+        failed_at=format_rfc3339(status.failed_at_s) if status.failed_at_s else "",
+        restart_at=format_rfc3339(status.restart_at_s) if status.restart_at_s else "",
+        retry_at=format_rfc3339(status.retry_at_s) if status.retry_at_s else "",
         start_ms=status.start_ms,
         stop_ms=status.stop_ms,
         flags=resource_flags(view, spec),
@@ -237,10 +237,10 @@ def view_group(view: ClusterView, group: str, *, with_defaults: bool = False) ->
     return GroupView(
         id=spec.id,
         name=spec.name,
-        state=state_of(view, group),
+        state=state_of_group(view, group),
         desired_state="online" if view.intent(group).persistent_state else "offline",
         owner=node_name(view, assignment.owner) if assignment else "",
-        since=utc_text(assignment.at_s) if assignment and assignment.at_s else "",
+        since=format_rfc3339(assignment.at_s) if assignment and assignment.at_s else "",
         moving_to=node_name(view, assignment.to) if assignment and leaving else "",
         assignment=assignment.number if assignment else 0,
         cause=cause_sentence(assignment.cause) if assignment else "",
@@ -271,7 +271,9 @@ def view_instances(view: ClusterView, group: str) -> CloneView | None:
     found = describe_instances(view, spec)
     nodes = tuple(
         CloneInstanceView(
-            node=node_name(view, one.node), state=state_of(view, one.copy) if one.copy else "offline", detail=one.why
+            node=node_name(view, one.node),
+            state=state_of_group(view, one.copy) if one.copy else "offline",
+            detail=one.why,
         )
         for one in found.nodes
     )
@@ -301,14 +303,14 @@ def list_nodes(context: ReadContext) -> NodeList:
     return NodeList(as_of=as_of(context), nodes=tuple(view_node(context, n) for n in sorted(context.view.nodes)))
 
 
-def list_groups(context: ReadContext, part: ListPart = WHOLE_LIST) -> GroupList:
+def list_groups(context: ReadContext, part: PageRequest = WHOLE_LIST) -> GroupList:
     """Return all groups or one page of them, sorted by name."""
     view = context.view
-    chosen, total = choose_by_name({group: known.record.name for group, known in view.stored_groups.items()}, part)
+    chosen, total = page_by_name({group: known.record.name for group, known in view.stored_groups.items()}, part)
     return GroupList(as_of=as_of(context), groups=tuple(view_group(view, group) for group in chosen), total=total)
 
 
-def list_resources(context: ReadContext, part: ListPart = WHOLE_LIST) -> ResourceList:
+def list_resources(context: ReadContext, part: PageRequest = WHOLE_LIST) -> ResourceList:
     """Return all resources or one page of them, sorted by name."""
     view = context.view
     problems = list[Problem]()
@@ -316,7 +318,7 @@ def list_resources(context: ReadContext, part: ListPart = WHOLE_LIST) -> Resourc
         part = replace(part, after=last.id)
     elif problems and problems[0].code == "name_ambiguous":  # an unknown resource may have been deleted meanwhile
         raise Refused(problems)
-    chosen, total = choose_by_name(
+    chosen, total = page_by_name(
         {resource: view.resource_name(known.record) for resource, known in view.stored_resources.items()}, part
     )
     found = tuple(view_resource(view, view.resources[resource].record) for resource in chosen)

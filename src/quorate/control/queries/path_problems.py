@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from quorate.control.execution.lookup import duplicate_nodes
+from quorate.control.execution.lookup import duplicate_node_problems
 from quorate.core.cluster_view import ClusterView
 from quorate.core.network.blocked_heartbeats import (
     Pair,
@@ -28,7 +28,7 @@ def path_problems(view: ClusterView, *, is_outdated: bool = False) -> list[Probl
     In a stale view, a node that was lost just before the quorum looks like one behind a closed port.
     """
     blocked = [] if is_outdated else _blocked_heartbeat_problems(view)
-    return [*blocked, *_large_packets(view), *_strict_filters(view), *duplicate_nodes(view)]
+    return [*blocked, *_large_packets(view), *_strict_filters(view), *duplicate_node_problems(view)]
 
 
 def joining_problem(view: ClusterView, node: int) -> Problem | None:
@@ -62,7 +62,7 @@ def _blocked_heartbeat_problems(view: ClusterView) -> list[Problem]:
         ports = sorted({known.record.heartbeat_port for known in view.nodes.values()})
         return [error("heartbeats_blocked_everywhere", where="cluster", ports=", ".join(map(str, ports)))]
     found = []
-    for node in sorted({hearer for hearer, _ in pairs}):
+    for node in sorted({receiver for receiver, _ in pairs}):
         missing = sorted(sender for hearer, sender in pairs if hearer == node)
         hear_it = [other for other in missing if (other, node) not in reported]
         name, port, senders = node_name(view, node), view.nodes[node].record.heartbeat_port, _names(view, missing)

@@ -29,7 +29,7 @@ def node_paths(context: Context) -> NodePaths:
     return NodePaths(node=context.node, paths=shown)
 
 
-def others_up(context: Context) -> tuple[NodeSpec, ...]:
+def peers_up(context: Context) -> tuple[NodeSpec, ...]:
     """Return the other nodes that are up, so that the API can query their paths."""
     up = context.view.authority.up()
     return tuple(k.record for n, k in sorted(context.view.nodes.items()) if n in up and n != context.node)
@@ -43,7 +43,7 @@ def path_matrix(context: Context, reported: Iterable[NodePaths]) -> PathMatrix:
     view = context.view
     responses = {one.node: one for one in (node_paths(context), *reported)}
     paths = [path for one in responses.values() for path in one.paths]
-    for node in others_up(context):
+    for node in peers_up(context):
         if node.node not in responses:
             paths += _recorded_paths(view, node.node)
     up = {node_name(view, node): node for node in view.authority.up()}
@@ -51,14 +51,14 @@ def path_matrix(context: Context, reported: Iterable[NodePaths]) -> PathMatrix:
     return PathMatrix(as_of=as_of(context), paths=tuple(shown))
 
 
-def _path(view: ClusterView, hearer: int, path: PathState) -> PathView:
-    distance, pace = _heartbeat_interval(view, hearer, path.node)
+def _path(view: ClusterView, receiver: int, path: PathState) -> PathView:
+    distance, pace = _heartbeat_interval(view, receiver, path.node)
     return PathView(
         distance=distance,
         heartbeat_ms=round(pace.heartbeat_s * 1000),
         silence_limit_ms=round(pace.suspicion_s * 1000),
         network=path.network,
-        hearer=node_name(view, hearer),
+        hearer=node_name(view, receiver),
         sender=node_name(view, path.node),
         heard=path.heard,
         measured=True,
@@ -80,15 +80,19 @@ def _heartbeat_interval(view: ClusterView, one: int, other: int) -> tuple[Reach,
     return distance, settings.timings(distance).pace
 
 
-def _recorded_paths(view: ClusterView, hearer: int) -> list[PathView]:
-    known, member = view.paths.get(hearer), view.authority.members.get(hearer)
+def _recorded_paths(view: ClusterView, receiver: int) -> list[PathView]:
+    known, member = view.paths.get(receiver), view.authority.members.get(receiver)
     if known is None or member is None or known.record.incarnation != member.record.incarnation:
         return []
     found = []
     for network_id, heard in known.record.heard.items():
         network = view.networks.get(network_id)
         for sender in view.authority.up() if network is not None else ():
-            if sender != hearer and network is not None and network.record.name in view.nodes[sender].record.addresses:
+            if (
+                sender != receiver
+                and network is not None
+                and network.record.name in view.nodes[sender].record.addresses
+            ):
                 unmeasured = PathState(sender, network.record.name, sender in heard, -1, -1, expected=0, missing=0)
-                found.append(replace(_path(view, hearer, unmeasured), measured=False))
+                found.append(replace(_path(view, receiver, unmeasured), measured=False))
     return found

@@ -10,7 +10,7 @@ from quorate.core.reasons import node_name
 from quorate.schema.objects import GroupPlaces, PlacesList
 
 
-def list_places(context: ReadContext) -> PlacesList:
+def list_candidate_nodes(context: ReadContext) -> PlacesList:
     """Return the nodes on which each group could run now, sorted by group name."""
     view, state = context.view, PlacementState(context.view, context.wall_time_s())
     ordered = sorted(view.stored_groups.values(), key=lambda known: known.record.name.casefold())

@@ -13,13 +13,13 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_resource, require
 from quorate.control.execution.names import unknown_name
 from quorate.control.execution.read_context import TypedReadContext, as_of
-from quorate.control.execution.wait import Outcome, node_drained
+from quorate.control.execution.wait import Outcome, until_node_drained
 from quorate.control.groups.group_sets import list_sets
 from quorate.control.nodes.join import MAX_NODES
 from quorate.control.queries import objects as queries
 from quorate.control.queries.heartbeats import view_heartbeat_intervals
 from quorate.control.queries.networks import list_interfaces, list_networks
-from quorate.control.queries.object_properties import Effective, object_properties
+from quorate.control.queries.object_properties import EffectiveValues, object_properties
 from quorate.control.queries.quorum import show_quorum
 from quorate.control.queries.resource_properties import resource_properties, type_properties
 from quorate.core.cluster_view import ClusterView
@@ -40,30 +40,28 @@ _DRAINS: Final[dict[Outcome, str]] = {"pending": "draining", "done": "completed"
 """The drain status of a node, for each outcome."""
 
 
-def numerous_properties(context: TypedReadContext, kind: str, name: str) -> dict[str, list[ObjectProperties]]:
+def bulk_properties(context: TypedReadContext, kind: str, name: str) -> dict[str, list[ObjectProperties]]:
     """Return the properties of groups, resources and types, by kind.
 
     This is slow in a large cluster, so it can run in a thread on a copy of the cache.
     """
     wanted = _full_name(context.view, kind, name).casefold()
-    return {each: find(context, wanted) for each, find in _NUMEROUS.items() if kind in {"", each}}
+    return {each: find(context, wanted) for each, find in _BULK_KINDS.items() if kind in {"", each}}
 
 
 def _full_name(view: ClusterView, kind: str, name: str) -> str:
     return view.resource_name(require(find_resource, view, name)) if name and kind == "resource" else name
 
 
-def list_properties(
-    context: Context, kind: str, name: str, numerous: Mapping[str, list[ObjectProperties]]
-) -> PropertyList:
+def list_properties(context: Context, kind: str, name: str, bulk: Mapping[str, list[ObjectProperties]]) -> PropertyList:
     """Return the properties of one object, of all objects of one kind, or of all objects.
 
     If there is no object of this kind, return the properties that a new object would have, without a name. Raises
-    Refused if there is no object with this name. `numerous` is the result of `numerous_properties`.
+    Refused if there is no object with this name. `bulk` is the result of `bulk_properties`.
     """
     kinds = (kind,) if kind else CLASSES
     view, name = context.view, _full_name(context.view, kind, name)
-    found = [made for each in kinds for made in (numerous[each] if each in _NUMEROUS else _OBJECTS[each](context))]
+    found = [made for each in kinds for made in (bulk[each] if each in _BULK_KINDS else _OBJECTS[each](context))]
     chosen = [one for one in found if not name or one.name.casefold() == name.casefold()]
     if name and not chosen:
         names = [one.name for one in found]
@@ -96,12 +94,12 @@ def _cluster(context: Context) -> list[ObjectProperties]:
     return [object_properties("cluster", spec.name, spec, _heartbeats(view, spec), shown)]
 
 
-def _heartbeats(view: ClusterView, spec: ClusterSpec) -> Effective:
+def _heartbeats(view: ClusterView, spec: ClusterSpec) -> EffectiveValues:
     """Return the effective heartbeat settings for each distance that has no settings of its own (value 0).
 
     The effective settings are those within a subnet. If these are 0, too, the profile decides.
     """
-    made: Effective = {}
+    made: EffectiveValues = {}
     heartbeat_intervals = {interval.distance: interval for interval in view_heartbeat_intervals(view, spec)}
     for distance, interval in heartbeat_intervals.items():
         for name, value in (
@@ -126,7 +124,7 @@ def _nodes(context: Context) -> list[ObjectProperties]:
             "state": seen.state,
             "node_instance_id": seen.incarnation,
             "dynamic_weight": int(spec.votes > 0),
-            "node_drain_status": _DRAINS[node_drained(number)(context.view)] if intent.drain else "not initiated",
+            "node_drain_status": _DRAINS[until_node_drained(number)(context.view)] if intent.drain else "not initiated",
             "node_drain_target": intent.drain_target if intent.drain and intent.drain_target else -1,
             "node_highest_version": seen.release,
             "node_lowest_version": seen.lowest_release,
@@ -162,8 +160,8 @@ def _groups(context: TypedReadContext, wanted: str) -> list[ObjectProperties]:
     return made
 
 
-def _of_group(view: ClusterView, spec: GroupSpec) -> Effective:
-    made: Effective = {}
+def _of_group(view: ClusterView, spec: GroupSpec) -> EffectiveValues:
+    made: EffectiveValues = {}
     cluster = view.cluster_spec
     if spec.failover_threshold is None:
         made["failover_threshold"] = (max(len(view.nodes) - 1, 0), "nodes")
@@ -210,7 +208,7 @@ def _networks(context: Context) -> list[ObjectProperties]:
             "characteristics": 0,
             "flags": 0,
         }
-        automatic: Effective = {"metric": (seen.metric, "cluster")} if spec.auto_metric else {}
+        automatic: EffectiveValues = {"metric": (seen.metric, "cluster")} if spec.auto_metric else {}
         made.append(object_properties("network", spec.name, spec, automatic, shown))
     return made
 
@@ -239,7 +237,7 @@ def _interfaces(context: Context) -> list[ObjectProperties]:
     return made
 
 
-_NUMEROUS: dict[str, Callable[[TypedReadContext, str], list[ObjectProperties]]] = {
+_BULK_KINDS: dict[str, Callable[[TypedReadContext, str], list[ObjectProperties]]] = {
     "group": _groups,
     "resource": resource_properties,
     "type": lambda context, _: type_properties(context),

@@ -9,9 +9,9 @@ from typing import Final
 
 from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_nodes
-from quorate.control.execution.read_context import as_of, not_formed
+from quorate.control.execution.read_context import as_of, not_formed_error
 from quorate.control.execution.wait import votes_settled
-from quorate.control.queries.stale_data import SILENT_CODES
+from quorate.control.queries.stale_data import STORE_OUTAGE_CODES
 from quorate.core.cluster_view import ClusterView
 from quorate.core.quorum.light_witness_view import light_witness_problem, record_holder
 from quorate.core.quorum.outlook import (
@@ -34,7 +34,7 @@ from quorate.schema.quorum import LossResponse, QuorumView, VoterView
 QUORUM_TYPES: Final = {"node_majority": 1, "node_and_disk_majority": 3, "disk_only": 3, "light_witness": 2}
 """The numbers that WSFC uses for the quorum models (QU-31)."""
 
-STALE_DATA_CODES: Final = SILENT_CODES | {"light_witness_waits"}
+STALE_DATA_CODES: Final = STORE_OUTAGE_CODES | {"light_witness_waits"}
 """The codes of problems which mean that all shown values may be stale."""
 
 
@@ -42,14 +42,14 @@ def show_quorum(context: Context) -> QuorumView:
     """Return the state of the quorum. Raises Refused if this node has not read the store yet."""
     view = context.view
     if view.cluster is None:
-        raise not_formed(context)
+        raise not_formed_error(context)
     spec, now = view.quorum_spec, quorum_status(view)
     voters = [_voter(view, node) for node in sorted(view.nodes)]
     if spec.kind and spec.kind not in LIGHT_KINDS:
         voters.append(_voter(view, QUORUM_VOTER))
     holder = record_holder(view) if spec.kind in LIGHT_KINDS else view.quorum_holder()
     settled = votes_settled(view)
-    why = context.votes_waiting() or (storage_problem(view) if spec.model != "node_majority" else "")
+    why = context.vote_change_blocker() or (storage_problem(view) if spec.model != "node_majority" else "")
     return QuorumView(
         as_of=as_of(context),
         model=spec.model,
@@ -85,11 +85,11 @@ def _voter(view: ClusterView, voter: int) -> VoterView:
 
 def _sentences(view: ClusterView) -> tuple[str, ...]:
     now = quorum_status(view)
-    forced = () if view.forced is None else (f"{forced_problem(view, view.forced.record).what}.",)
+    forced = () if view.forced is None else (f"{forced_quorum_warning(view, view.forced.record).what}.",)
     return (*forced, *_describe_votes(view, now))
 
 
-def forced_problem(view: ClusterView, forced: ForcedQuorum) -> Problem:
+def forced_quorum_warning(view: ClusterView, forced: ForcedQuorum) -> Problem:
     """Return the warning that an operator has forced the quorum."""
     lost, node = ", ".join(voter_name(view, voter) for voter in forced.without), node_name(view, forced.node)
     return warning("quorum_forced", where="quorum", author=forced.author, at=forced.at, node=node, lost=lost)
@@ -158,7 +158,7 @@ def _light_pair(view: ClusterView) -> list[str]:
     return [f"If one node is lost, the other node continues alone. {first}"]
 
 
-def would_hold(context: Context, without: tuple[str, ...]) -> LossResponse:
+def check_voter_loss(context: Context, without: tuple[str, ...]) -> LossResponse:
     """Check whether the cluster would keep its quorum without these voters. Nothing is changed (QU-15).
 
     Raises Refused if a name is unknown.

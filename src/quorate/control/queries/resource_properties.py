@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.control.execution.read_context import TypedReadContext
 from quorate.control.groups.requirements import required_dependency_names
 from quorate.control.queries import objects as queries
-from quorate.control.queries.object_properties import Effective, object_properties
+from quorate.control.queries.object_properties import EffectiveValues, object_properties
 from quorate.core.fencing.required_proof import proof_for_resource
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Characteristic, Manifest
@@ -44,7 +44,7 @@ def resource_properties(context: TypedReadContext, wanted: str) -> list[ObjectPr
     return made
 
 
-def _of_type(spec: ResourceSpec, manifest: Manifest | None) -> Effective:
+def _of_type(spec: ResourceSpec, manifest: Manifest | None) -> EffectiveValues:
     if manifest is None:
         return {}
     times = manifest.timeouts

@@ -21,7 +21,7 @@ def version_problems(view: ClusterView, text: str = "") -> list[Problem]:
     ]
 
 
-def unusable_problems(view: ClusterView, name: str) -> list[Problem]:
+def unusable_type_problems(view: ClusterView, name: str) -> list[Problem]:
     """Return a warning for each node that is up, and cannot use the registered version of a type."""
     known, reports = view.registered_types.get(name), {node: type_report(view, node) for node in view.authority.up()}
     return [
@@ -42,7 +42,7 @@ def list_types(view: ClusterView, types: TypeCatalogue, text: str) -> TypeList:
         for name, known in sorted(view.registered_types.items())
         if text.casefold() in name.casefold()
     }
-    problems = version_problems(view, text) + [one for name in registered for one in unusable_problems(view, name)]
+    problems = version_problems(view, text) + [one for name in registered for one in unusable_type_problems(view, name)]
     return TypeList(types=tuple(dict.fromkeys((*names, *registered))), registered=registered, problems=tuple(problems))
 
 
@@ -66,7 +66,7 @@ def show_type(view: ClusterView, types: TypeCatalogue, name: str) -> TypeView:
         is_registered=manifest.is_registered,
         problems=(
             *(one for one in version_problems(view) if one.where == f"type.{name}"),
-            *unusable_problems(view, name),
+            *unusable_type_problems(view, name),
         ),
     )
 

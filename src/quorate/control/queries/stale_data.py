@@ -14,25 +14,25 @@ from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.configuration import QUORUM_VOTER
 
-UNKNOWN: Final = "start the other nodes, and see the log of this node"
-SILENT_S: Final = 3.0
+DEFAULT_REMEDY: Final = "start the other nodes, and see the log of this node"
+STALE_AFTER_S: Final = 3.0
 """The seconds without a response from the store after which this counts as a problem.
 
 An etcd leader election and the restart of a watch take much less time."""
-SILENT_CODES: Final = frozenset(
+STORE_OUTAGE_CODES: Final = frozenset(
     {"database_silent", "database_silent_and_lease_over", "database_unread", "database_unread_and_no_lease"}
 )
-"""The codes of all problems that `silence_problem` can return."""
+"""The codes of all problems that `store_outage_problem` can return."""
 
 
-def why_outdated(context: ReadContext) -> Problem | None:
+def stale_data_problem(context: ReadContext) -> Problem | None:
     """Return the problem that makes all responses of this node stale, or None if the store is reachable."""
-    if context.cache_age_s() < SILENT_S or context.view.cluster is None:
+    if context.cache_age_s() < STALE_AFTER_S or context.view.cluster is None:
         return None  # a node without data refuses queries, and the refusal includes this problem
-    return next((problem for problem in context.store_problems() if problem.code in SILENT_CODES), None)
+    return next((problem for problem in context.store_problems() if problem.code in STORE_OUTAGE_CODES), None)
 
 
-def remedy_for_silence(
+def store_outage_remedy(
     report: Report | None,
     nodes: Iterable[NodeSpec],
     own: NodeSpec,
@@ -57,7 +57,7 @@ def remedy_for_silence(
             "connect the cables, or set one of these addresses again. Later, change only one network at a time"
         )
     if report is None or not voters:
-        return UNKNOWN
+        return DEFAULT_REMEDY
     heard = {own.node, *(one.peer.node for one in report.heard if not one.silent)}
     if voters == {own.node}:
         return "this node has the only vote. See why its etcd member does not run: /var/log/quorate/etcd.log"
@@ -89,8 +89,8 @@ def remedy_for_silence(
     return f"{why}. See the cause there: quorate status. If it shows no cause, open TCP ports {ports} between the nodes"
 
 
-def remedy_by_force(forcing: Forcing, nodes: Iterable[NodeSpec]) -> str:
-    """Return the sentences that follow `remedy_for_silence`: how to force quorum if that remedy is not possible."""
+def force_quorum_remedy(forcing: Forcing, nodes: Iterable[NodeSpec]) -> str:
+    """Return the sentences that follow `store_outage_remedy`: how to force quorum if that remedy is not possible."""
     named = {spec.node: spec.name for spec in nodes} | {QUORUM_VOTER: "quorum"}
     without = "".join(f" --without {name}" for voter, name in named.items() if voter in forcing.without)
     absent = ", ".join(named[node] for node in sorted(forcing.absent))
@@ -107,14 +107,14 @@ def remedy_by_force(forcing: Forcing, nodes: Iterable[NodeSpec]) -> str:
     )
 
 
-def silence_problem(
-    age_s: float, *, lease_over: bool, has_responded: bool = True, remedy: str = UNKNOWN
+def store_outage_problem(
+    age_s: float, *, lease_over: bool, has_responded: bool = True, remedy: str = DEFAULT_REMEDY
 ) -> Problem | None:
     """Return the problem that the store has been unreachable for `age_s` seconds, or None if this time is short.
 
     `has_responded` is False if the store has not responded since this node started. Then even a short time is a problem.
     """
-    if has_responded and age_s < SILENT_S:
+    if has_responded and age_s < STALE_AFTER_S:
         return None
     age = f"{age_s:.0f}"
     if has_responded and lease_over:

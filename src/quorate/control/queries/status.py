@@ -9,10 +9,10 @@ from quorate.control.cluster.certificate import certificate_problems
 from quorate.control.cluster.checks import failing_checks
 from quorate.control.cluster.replace_keys import key_problems
 from quorate.control.cluster.users import user_problems
-from quorate.control.execution.read_context import ReadContext, as_of, not_formed
+from quorate.control.execution.read_context import ReadContext, as_of, not_formed_error
 from quorate.control.groups.checkpoints import checkpoint_problems
 from quorate.control.groups.maintenance import maintenance_warnings
-from quorate.control.groups.placement_warnings import rule_warnings
+from quorate.control.groups.placement_warnings import placement_rule_warnings
 from quorate.control.local_time import decision_time_at, format_at_time, format_moment
 from quorate.control.nodes.rebuild_member import member_problems
 from quorate.control.nodes.upgrade_node import upgrade_problems
@@ -31,9 +31,9 @@ from quorate.control.queries.heartbeats import view_heartbeat_intervals
 from quorate.control.queries.networks import view_networks
 from quorate.control.queries.objects import list_groups, list_nodes
 from quorate.control.queries.path_problems import joining_problem, path_problems
-from quorate.control.queries.quorum import forced_problem
+from quorate.control.queries.quorum import forced_quorum_warning
 from quorate.control.queries.resource_types import version_problems
-from quorate.control.queries.stale_data import SILENT_S
+from quorate.control.queries.stale_data import STALE_AFTER_S
 from quorate.core.backup_schedule import backup_status_problems
 from quorate.core.cluster_view import ClusterView
 from quorate.core.core_group import cluster_address
@@ -95,7 +95,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
     """Return the state of the whole cluster. Raises Refused if this node has not read the store yet."""
     view = context.view
     if view.cluster is None:
-        raise not_formed(context)
+        raise not_formed_error(context)
     cluster = view.cluster.record
     span = cluster_range(active_software(view))
     coordinator = view.authority.coordinator
@@ -151,7 +151,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     if view.authority.coordinator is None:
         found.append(error("no_coordinator", steps=steps_to_get_coordinator(view, context.wall_time_s())))
     up, voters, needed = len(store.voters_up), len(store.voters), store.majority
-    if up < needed and context.cache_age_s() >= SILENT_S:
+    if up < needed and context.cache_age_s() >= STALE_AFTER_S:
         steps = steps_to_restore_majority(view)
         found.append(error("store_without_majority", where="store", up=up, voters=voters, needed=needed, steps=steps))
     found += _quorum_problems(context)
@@ -179,7 +179,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
             found.append(_quarantine_problem(view, node, kept_out, context.wall_time_s()))
         elif node not in view.authority.up():
             found += _absent_node_problems(view, node, context.wall_time_s())
-    if store.further_losses == 0 and context.cache_age_s() < SILENT_S:  # listed after its cause (down nodes)
+    if store.further_losses == 0 and context.cache_age_s() < STALE_AFTER_S:  # listed after its cause (down nodes)
         steps = steps_to_survive_voter_loss(view, context.wall_time_s())
         found.append(warning("store_no_further_loss", where="store", up=up, voters=voters, steps=steps))
     if view.cluster is not None:
@@ -192,7 +192,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += key_problems(view)
     found += certificate_problems(view, context.wall_time_s())
     found += user_problems(view, context.wall_time_s())
-    found += path_problems(view, is_outdated=context.cache_age_s() >= SILENT_S)
+    found += path_problems(view, is_outdated=context.cache_age_s() >= STALE_AFTER_S)
     found += lease_choice_warnings(view)
     found += _network_problems(view)
     for key, why in sorted((view.damaged | view.authority.damaged).items()):
@@ -207,7 +207,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     outages = outage_problems(view, groups, context.wall_time_s())
     found += failure_problems(view, context.wall_time_s(), outages)
     found += maintenance_warnings(view, context.wall_time_s())
-    found += rule_warnings(view)
+    found += placement_rule_warnings(view)
     found += _replica_problems(view)
     return found + outages
 
@@ -296,11 +296,11 @@ def _quorum_problems(context: ReadContext) -> list[Problem]:
     view = context.view
     spec = view.quorum_spec
     if view.forced is not None:
-        return [forced_problem(view, view.forced.record)]
+        return [forced_quorum_warning(view, view.forced.record)]
     light = spec.model == "light_witness"
     why = storage_problem(view) if spec.votes or light else storage_vote_obstacle(view)
     if spec.model == "node_majority" or not why:
-        waits = context.votes_waiting()
+        waits = context.vote_change_blocker()
         return [warning("vote_change_waits", where="quorum", why=waits)] if waits else []
     if light:
         return [warning("light_witness_trouble", where="quorum", why=why)]

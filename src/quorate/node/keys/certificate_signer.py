@@ -56,7 +56,7 @@ class CertificateSigner:
         except pki.InvalidCsr:
             return None
 
-    def belong_together(self, certificate: str, key: str) -> bool:
+    def key_matches(self, certificate: str, key: str) -> bool:
         """Return True if a PEM certificate and a PEM private key can be parsed and match."""
         from quorate.adapters import pki
 

@@ -173,7 +173,7 @@ class ApiContext:
                     await asyncio.sleep(RETRY_INTERVAL_S)
         return None
 
-    def votes_waiting(self) -> str:
+    def vote_change_blocker(self) -> str:
         """Return why a change of votes is delayed. Only the coordinator knows; other nodes return ""."""
         return self._votes_waiting() if self.leads() else ""
 

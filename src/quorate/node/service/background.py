@@ -245,12 +245,12 @@ class BackgroundTasks:
     async def _pack_snapshot(self, snapshot: Snapshot) -> BackupArchive:
         """Pack the content of this node's cache into an archive."""
         await _load_backup_code()
-        from quorate.control.backup.backup import pack
+        from quorate.control.backup.backup import build_archive
 
         view = self._context.view
         cluster = view.cluster.record if view.cluster is not None else self._context.saved_cluster.cluster
         name, at = self._context.own_spec().name, self._context.wall_time()
-        return await in_thread(pack, snapshot, cluster, name, at, "", "this node's copy")
+        return await in_thread(build_archive, snapshot, cluster, name, at, "", "this node's copy")
 
 
 async def _load_backup_code() -> None:

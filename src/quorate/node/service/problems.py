@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import datetime as dt
 
-from quorate.control.nodes.rebuild_member import failing_problem, older_problem, task_problem
-from quorate.control.queries.stale_data import remedy_by_force, remedy_for_silence, silence_problem
+from quorate.control.nodes.rebuild_member import failed_tasks_problem, member_failure_problem, member_older_problem
+from quorate.control.queries.stale_data import force_quorum_remedy, store_outage_problem, store_outage_remedy
 from quorate.core.explain.remedies import step_to_install
 from quorate.core.membership.versions import functional_level, incompatibility
 from quorate.core.quorum.member_health import port_in_use_message
@@ -77,7 +77,7 @@ class NodeProblems(LocalValue):
         runs = "etcd" in context.processes
         voters = frozenset(spec.node for spec in nodes if spec.votes)
         voters |= {QUORUM_VOTER} if context.quorum_spec.votes else set()
-        remedy = remedy_for_silence(report, nodes, own, voters, lost=lost, runs=runs)
+        remedy = store_outage_remedy(report, nodes, own, voters, lost=lost, runs=runs)
         forcing = way_to_force(
             own.node,
             age.own_log,
@@ -90,9 +90,11 @@ class NodeProblems(LocalValue):
             or (age.is_damaged and any(one.log and not one.silent for one in context.heard())),
         )
         if forcing is not None and lease_over and not lost:
-            remedy = f"{remedy}. {remedy_by_force(forcing, nodes)}"
+            remedy = f"{remedy}. {force_quorum_remedy(forcing, nodes)}"
         has_responded = bool(context.cache_updated_at)
-        return silence_problem(context.cache_age_s(), lease_over=lease_over, has_responded=has_responded, remedy=remedy)
+        return store_outage_problem(
+            context.cache_age_s(), lease_over=lease_over, has_responded=has_responded, remedy=remedy
+        )
 
     def _clock(self) -> Problem | None:
         """Return a problem if this node's clock is why the store does not respond."""
@@ -112,7 +114,7 @@ class NodeProblems(LocalValue):
         what, known = self.background.member_age.problem(), context.view.store_member_status(context.node)
         if not what or (known is not None and known.fails):
             return None  # the store already reports this problem to every node
-        return older_problem(context.own_spec().name, what)
+        return member_older_problem(context.own_spec().name, what)
 
     def _failed_tasks(self) -> Problem | None:
         """Return a problem if background tasks have failed, and the store does not show that.
@@ -122,7 +124,7 @@ class NodeProblems(LocalValue):
         failed, known = self.context.supervisor.failures(), self.context.view.store_member_status(self.context.node)
         if not failed or (known is not None and known.failed_tasks):
             return None
-        return task_problem(self.context.own_spec().name, failed)
+        return failed_tasks_problem(self.context.own_spec().name, failed)
 
     def _older_release(self) -> Problem | None:
         """Return a problem if this node runs a release that is too old for the cluster.
@@ -143,4 +145,4 @@ class NodeProblems(LocalValue):
             return None  # the store already reports this problem to every node
         detail = port_in_use_message(ports.port, ports.program)
         status = MemberStatus(node=own.node, incarnation="", fails=True, detail=detail, port=ports.port)
-        return failing_problem(own.name, status)
+        return member_failure_problem(own.name, status)

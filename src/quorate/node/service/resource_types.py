@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters import systemd
-from quorate.control.execution.resource_types import TypeNotRead
+from quorate.control.execution.resource_types import TypeNotLoaded
 from quorate.files.path_uses import CHANGE_TIMEOUT_S, REFUSED, path_refusal
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.registered_type import version_of
@@ -52,7 +52,7 @@ class InstalledTypes:
             except UnknownType as problem:
                 self._manifests[type_name] = str(problem)
         elif type_name not in self._manifests:
-            raise TypeNotRead(type_name)
+            raise TypeNotLoaded(type_name)
         result = self._manifests[type_name]
         return "" if isinstance(result, Manifest) else result
 
@@ -65,7 +65,7 @@ class InstalledTypes:
             except TypeUnusable as problem:
                 self._code_manifests[key] = str(problem)
         elif key not in self._code_manifests:
-            raise TypeNotRead(type_name, code)
+            raise TypeNotLoaded(type_name, code)
         return self._code_manifests[key]
 
     def violation(self, type_name: str, name: str, values: Mapping[str, PropertyValue]) -> Violation | None:

@@ -18,7 +18,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
-from quorate.control.execution.secret_values import Holder, place_of
+from quorate.control.execution.secret_values import SecretHolder, secret_binding
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Refused, error, quoted
@@ -99,7 +99,7 @@ class SupportData:
         return await self._worker.run(self._reader().resource_log, request, known.record)
 
     def _reader(self) -> _Reader:
-        holders: list[Holder] = [known.record for known in self._view.stored_resources.values()]
+        holders: list[SecretHolder] = [known.record for known in self._view.stored_resources.values()]
         holders += [known.record for known in self._view.fence_devices.values()]
         holders += [known.record for known in self._view.alert_receivers.values()]
         return _Reader(self._paths, tuple(holder for holder in holders if holder.secrets), self._secret_keys)
@@ -109,7 +109,7 @@ class _Reader(LocalValue):
     """Does the blocking work, in a thread or in the worker process."""
 
     _paths: FilePaths
-    _holders: tuple[Holder, ...]
+    _holders: tuple[SecretHolder, ...]
     _secret_keys: SecretKeys
 
     def resource_log(self, request: ResourceLogRequest, resource: ResourceSpec) -> ResourceLog:
@@ -165,12 +165,12 @@ class _Reader(LocalValue):
         """Return the mask for all secret values of the cluster that this node can read. For administrators only."""
         return self._mask_of(self._holders)
 
-    def _mask_of(self, holders: Iterable[Holder]) -> SecretMask:
+    def _mask_of(self, holders: Iterable[SecretHolder]) -> SecretMask:
         found = set[str]()
         for holder in holders:
             for name, secret in holder.secrets.items():
                 try:
-                    value = self._secret_keys.open(secret, place_of(holder, name)) if not secret.missing else ""
+                    value = self._secret_keys.open(secret, secret_binding(holder, name)) if not secret.missing else ""
                 except CannotOpen:
                     continue
                 found.update(secret_parts(value), secret_parts(value, has_names=isinstance(value, list)))

@@ -21,7 +21,7 @@ from quorate.adapters.profiles import ClientContext, save_context
 from quorate.control.cluster.core_group import change_address
 from quorate.control.execution.change import ChangeContext
 from quorate.control.execution.names import name_problems, name_taken, unknown_name
-from quorate.control.execution.read_context import utc_text
+from quorate.control.execution.read_context import format_rfc3339
 from quorate.core.authority.timings import PROFILES
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
@@ -122,7 +122,7 @@ def _first_user() -> UserCertificate:
     return UserCertificate(
         name=ADMINISTRATOR,
         role="administrator",
-        issued_at=utc_text(now.timestamp()),
+        issued_at=format_rfc3339(now.timestamp()),
         expires_s=int((now + dt.timedelta(days=MAX_DAYS)).timestamp()),
         days=MAX_DAYS,
         author="cluster create",
@@ -290,7 +290,7 @@ def core_group_records(cluster: ClusterSpec, node: NodeSpec, address: str) -> di
     change_context = ChangeContext(
         author=AUTHOR,
         reason="",
-        at=utc_text(now_s),
+        at=format_rfc3339(now_s),
         at_s=now_s,
         id=str(uuid.uuid4()),
         audit_id="",

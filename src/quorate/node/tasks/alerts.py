@@ -13,7 +13,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Final
 
-from quorate.control.execution.read_context import utc_text
+from quorate.control.execution.read_context import format_rfc3339
 from quorate.control.execution.secret_values import decrypt_secrets
 from quorate.core.alerts import AlertWatch, Phase, due_messages, surplus_alerts, with_result
 from quorate.core.authority.authority_view import Versioned
@@ -219,7 +219,7 @@ def message_of(cluster: str, alert: Alert, phase: Phase) -> AlertMessage:
         subject=alert.subject,
         what=what,
         next_step="" if has_ended else alert.next_step,
-        at=utc_text(alert.ended_s if has_ended else alert.began_s),
+        at=format_rfc3339(alert.ended_s if has_ended else alert.began_s),
         text=f"{cluster}: {summary}"
         + (f". What to do: {alert.next_step}" if alert.next_step and not has_ended else ""),
     )

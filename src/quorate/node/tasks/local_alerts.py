@@ -14,7 +14,7 @@ from typing import Final
 
 from quorate.adapters.sealing import Keyring
 from quorate.control.local_time import format_moment
-from quorate.control.queries.stale_data import SILENT_CODES, SILENT_S
+from quorate.control.queries.stale_data import STALE_AFTER_S, STORE_OUTAGE_CODES
 from quorate.core.alerts import Phase, alert_of, with_result
 from quorate.core.local_alerts import START_HOLD_S, LocalAlerts, has_coordinator, is_sender, own_side
 from quorate.model import keys
@@ -96,7 +96,7 @@ class LocalAlertTask:
 
     def _trouble(self) -> str:
         """Return why ordinary alerts do not work, as a phrase to follow the node's name, or "" if they work."""
-        if not self._context.cache_updated_at or self._context.cache_age_s() >= SILENT_S:
+        if not self._context.cache_updated_at or self._context.cache_age_s() >= STALE_AFTER_S:
             return "has had no response from the cluster database"
         if self._cannot_record():
             return "has been unable to record alerts"
@@ -107,10 +107,10 @@ class LocalAlertTask:
         cause = None
         with context.supervisor.contained("causes of an alert"):  # the same error can have stopped the ordinary alerts
             errors = (one for one in self._causes() if one.severity is Severity.ERROR)
-            cause = min(errors, key=lambda one: one.code not in SILENT_CODES, default=None)
+            cause = min(errors, key=lambda one: one.code not in STORE_OUTAGE_CODES, default=None)
         others = [spec for spec in context.nodes() if spec.node != context.node]
         details = own_side(context.view, others, context.report, now_s) if context.report is not None else []
-        if cause is not None and cause.code not in SILENT_CODES:
+        if cause is not None and cause.code not in STORE_OUTAGE_CODES:
             details.append(cause.what)
         problem = error(
             "node_cannot_report",

@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from quorate.control.execution.read_context import utc_text
+from quorate.control.execution.read_context import format_rfc3339
 from quorate.model import keys
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import LocalValue
@@ -65,7 +65,7 @@ class MonitorHeartbeatTask(LocalValue):
             return False
 
     def _message(self) -> AlertMessage:
-        cluster, at = cluster_name(self.context), utc_text(self.context.wall_time_s())
+        cluster, at = cluster_name(self.context), format_rfc3339(self.context.wall_time_s())
         what = "the cluster has a coordinator, and the cluster database accepts writes"
         return AlertMessage(
             id=f"alive-{at}",

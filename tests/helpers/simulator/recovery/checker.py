@@ -11,8 +11,8 @@ import re
 from typing import Final
 
 from quorate.control.cluster.properties import resume_failover
-from quorate.control.execution.group_state import state_of
-from quorate.control.groups.group import group_online
+from quorate.control.execution.group_state import state_of_group
+from quorate.control.groups.group import start_group
 from quorate.control.groups.move import move_group
 from quorate.control.nodes.confirm_off import confirm_off
 from quorate.control.queries.status import cluster_status
@@ -143,7 +143,7 @@ class RecoveryChecker:
         site, wrong = self._site, dict[tuple[int, str], float]()
         for number, loop in site.daemons().items():
             for group in loop.view.stored_groups:
-                if self._serves(group) or state_of(loop.view, group) != "online":
+                if self._serves(group) or state_of_group(loop.view, group) != "online":
                     continue
                 since_s = wrong[number, group] = self._wrong_since.get((number, group), site.now)
                 owners = (loop.view.assignments[own].record.owner for own in loop.view.running_as(group))
@@ -206,7 +206,7 @@ class RecoveryChecker:
                 site.checker.expelled.clear()
                 refusal = site.command(view, resume_failover)
             case "group start":
-                refusal = site.command(view, lambda view, made: group_online(view, name, made))
+                refusal = site.command(view, lambda view, made: start_group(view, name, made))
             case _:
                 refusal = site.command(view, lambda view, made: move_group(view, name, MoveRequest(to=found[3]), made))
         if refusal:

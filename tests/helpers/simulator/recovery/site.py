@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
-from quorate.control.execution.change import Change, ChangeContext, ChangeResult
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.nodes.evict import evict_node
 from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.eviction_steps import Commit, next_eviction_step
@@ -43,7 +43,7 @@ class Reader:
     def store_problems(self) -> tuple[Problem, ...]:
         return ()
 
-    def votes_waiting(self) -> str:
+    def vote_change_blocker(self) -> str:
         return ""
 
     def wall_time_s(self) -> float:
@@ -81,7 +81,9 @@ class Site(SimCluster):
         """Write a record into the cluster database."""
         self.store.execute((), [Put(key, encode(record))])
 
-    def command(self, view: ClusterView, decide: Callable[[ClusterView, ChangeContext], Change[ChangeResult]]) -> str:
+    def command(
+        self, view: ClusterView, decide: Callable[[ClusterView, ChangeContext], Transaction[ChangeResult]]
+    ) -> str:
         """Run a command of the product on the view of one node. Return why it is refused, or an empty text."""
         own = f"change-{next(self._changes)}"
         try:

@@ -8,14 +8,14 @@ import pytest
 from in_memory.small_views import Cluster
 
 from quorate.control.execution import change
-from quorate.control.groups.group import group_online
+from quorate.control.groups.group import start_group
 from quorate.core.authority.step_context import CommitRequest
 from quorate.model import keys
 from quorate.model.membership import FormingRecord
 from quorate.model.records import Change, Position, Put
 from quorate.node.service.decisions.coordinator import Coordinator
 
-Command = change.Change[change.ChangeResult]
+Command = change.Transaction[change.ChangeResult]
 MAX_OPERATIONS: Final = 2048
 APART: Final = {"anti_affinity_class_names": ("apart",), "anti_affinity_enforced": True}
 
@@ -66,7 +66,7 @@ def test_group_is_not_started_while_it_is_put_beside_an_incompatible_group(step:
     cluster.assigned(1, "running")
     cluster.group("new", online=False, **APART)
     asked = change.ChangeContext(author="ann", reason="", at="", at_s=1000.0, id="i", audit_id="a")
-    both: list[CommitRequest | Command] = [decided(cluster, "new"), group_online(cluster.view, "new", asked)]
+    both: list[CommitRequest | Command] = [decided(cluster, "new"), start_group(cluster.view, "new", asked)]
     first, second = both[::step]
     assert execute(cluster, first, revisions)
     assert not execute(cluster, second, revisions)

@@ -100,11 +100,11 @@ def _without_unused_entries(backup: Backup) -> bytes:
 
     The history of changes can be long and is not sent.
     """
-    from quorate.control.backup.restore_selection import restorable
+    from quorate.control.backup.restore_selection import restorable_entries
     from quorate.model.base import replace
     from quorate.wire.backup_archive import entries_digest, entry_lines, write_archive
 
-    entries = restorable(backup.entries)
+    entries = restorable_entries(backup.entries)
     lines = entry_lines(entries)
     manifest = replace(backup.manifest, entries=len(entries), size_bytes=len(lines), sha256=entries_digest(lines))
     return write_archive(manifest, lines)
