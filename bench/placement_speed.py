@@ -73,8 +73,8 @@ class World:
 
     def touched(self) -> set[str]:
         """Return the groups that the next step would check."""
-        found = set(self.view.groups) if self.view.touched_all else self.view.touched
-        self.view.touched, self.view.touched_all = set(), False
+        found = set(self.view.groups) if self.view.all_dirty else self.view.dirty
+        self.view.dirty, self.view.all_dirty = set(), False
         return found
 
     def settle(self) -> float:

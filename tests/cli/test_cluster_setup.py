@@ -11,7 +11,7 @@ from in_memory.command_line import CommandLine
 
 from quorate.cli.cluster_setup import ClusterSetup, StepFailed
 from quorate.core.validation.measurements import Measurements
-from quorate.core.validation.proposal import Proposal, propose
+from quorate.core.validation.proposal import ClusterProposal, propose_cluster
 from quorate.model.problems import Refused
 from quorate.runtime.child_programs import ProgramResult
 from quorate.schema.validation import MachineAddress, MachineFacts, MeasuredPath
@@ -33,16 +33,16 @@ def measured(clusters: dict[str, str], *paths: MeasuredPath) -> Measurements:
 
 def test_proposal_has_the_short_host_names_and_the_subnets_in_which_all_machines_reach_each_other() -> None:
     blocked = MeasuredPath(sender="node1", receiver="node2", network="10.0.2.0/24", sent=9, received=0)
-    proposal = propose("alpha", measured({}, blocked), {}, {})
+    proposal = propose_cluster("alpha", measured({}, blocked), {}, {})
     assert tuple(node.name for node in proposal.nodes) == NAMES
     assert proposal.networks == {"a": "10.0.1.1/24", "b": "10.0.9.1/24"}
-    chosen = propose("alpha", measured({}), {}, {"a": "10.0.9.0/24"})
+    chosen = propose_cluster("alpha", measured({}), {}, {"a": "10.0.9.0/24"})
     assert (chosen.networks, chosen.client_networks) == ({"b": "10.0.1.1/24", "c": "10.0.2.1/24"}, {"a": "10.0.9.1/24"})
 
 
 def test_node_of_another_cluster_and_a_subnet_that_not_all_machines_have_are_refused_together() -> None:
     with pytest.raises(Refused) as refused:
-        propose("alpha", measured({"node2": "beta"}), {"x": "10.0.4.0/24", "y": "nonsense"}, {})
+        propose_cluster("alpha", measured({"node2": "beta"}), {"x": "10.0.4.0/24", "y": "nonsense"}, {})
     assert [one.code for one in refused.value.problems] == ["machine_in_other_cluster", *["subnet_not_common"] * 2]
 
 
@@ -74,8 +74,8 @@ class Machines:
             return None
         return json.dumps(self.status).encode() if "status" in command else b"token"
 
-    def set_up(self) -> Proposal:
-        proposal = propose("alpha", measured(self.clusters), {}, {})
+    def set_up(self) -> ClusterProposal:
+        proposal = propose_cluster("alpha", measured(self.clusters), {}, {})
         ClusterSetup("alpha", proposal, (), (), self.run, lambda _: None, timeout_s=0.0).carry_out()
         return proposal
 

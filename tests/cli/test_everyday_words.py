@@ -11,7 +11,7 @@ from in_memory.command_line import CommandLine
 
 from quorate.cli.main import main
 from quorate.cli.suggestions import ELSEWHERE
-from quorate.core.membership.quarantine import threshold
+from quorate.core.membership.quarantine import quarantine_threshold
 from quorate.model import keys
 from quorate.model.amounts import amount_text, read_amount
 from quorate.model.membership import MemberRecord, NodeFailures
@@ -146,7 +146,10 @@ def test_check_of_the_status_has_the_exit_statuses_of_a_plugin_of_nagios(line: C
 
 def test_clear_quarantine_says_if_there_was_none(line: CommandLine) -> None:
     line.do(line.world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over"))))
-    for count, said in ((1, "was not in quarantine"), (threshold(line.world.view), "the quarantine has ended")):
+    for count, said in (
+        (1, "was not in quarantine"),
+        (quarantine_threshold(line.world.view), "the quarantine has ended"),
+    ):
         failures = NodeFailures(last_counted="3.a", failures=(line.world.now_s,) * count)
         line.do(line.world.put((f"{keys.NODE_FAILURES}3", failures)))
         assert said in line.run("node", "resume", "--from-quarantine", "node3")

@@ -8,7 +8,7 @@ from pathlib import Path
 from in_memory.command_line import CommandLine
 
 from quorate.control.queries.can_run import build_preflight, show_preflight
-from quorate.core.membership.deletion_of_node import removal_of_traces
+from quorate.core.membership.deletion_of_node import cleanup_writes
 from quorate.model.base import decode
 from quorate.model.records import Put
 from quorate.model.resources.node_check import NodeCheck, PreflightResult
@@ -77,8 +77,8 @@ def test_node_values_are_in_history_files_and_backups(line: CommandLine, tmp_pat
 
 def test_eviction_deletes_the_values_of_the_node(line: CommandLine) -> None:
     create(line)
-    assert removal_of_traces(line.world.view, 3, (), []) == ([], True)
-    (write,), _ = removal_of_traces(line.world.view, 2, (), [])
+    assert cleanup_writes(line.world.view, 3, (), []) == ([], True)
+    (write,), _ = cleanup_writes(line.world.view, 2, (), [])
     assert isinstance(write, Put)
     assert decode(write.value, ResourceSpec).properties == GENERAL
 

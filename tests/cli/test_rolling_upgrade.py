@@ -9,7 +9,7 @@ from in_memory.command_line import CommandLine
 from in_memory.commands_run import make_group, make_resource, run
 
 from quorate.control.groups.group import start_group
-from quorate.core.membership.upgrade_order import open_upgrade
+from quorate.core.membership.upgrade_order import pending_upgrade
 from quorate.model import keys
 from quorate.model.membership import MemberRecord
 from quorate.model.versions import Software
@@ -51,7 +51,7 @@ def test_upgrade_of_no_node_or_an_unknown_node_is_refused_with_the_right_command
 def test_upgrade_that_stops_early_does_not_name_the_whole_limit(line: CommandLine) -> None:
     async def refuse() -> None:
         """Answer the request as a node that keeps its version."""
-        while not (request := open_upgrade(line.world.view, 1)):
+        while not (request := pending_upgrade(line.world.view, 1)):
             await line.world.events.wait_for_change()
         await line.world.put((keys.status(1, "software"), Software(upgrade=request, upgrade_problem="no room")))
 

@@ -14,7 +14,7 @@ from servers.redfish import Controller, running_controller
 
 from quorate.adapters.fencing import InstalledAgents
 from quorate.control.cluster.fence_devices import check_device, create_device
-from quorate.core.fencing.targets import agent_inputs
+from quorate.core.fencing.targets import agent_parameters
 from quorate.model.fencing import FenceDevice
 from quorate.ports.fencing import AgentResult
 from quorate.schema.fencing import FenceTest, NewFenceDevice
@@ -34,7 +34,7 @@ def controller(tmp_path: Path) -> Iterator[Controller]:
 async def call(agent: str, parameters: dict[str, str], action: str, **secrets: str) -> AgentResult:
     """Call an agent with the lines that the cluster gives it to fence node 3."""
     device = FenceDevice(name="device", agent=agent, plugs={"3": "7"}, parameters=parameters)
-    return await AGENTS.call(agent, agent_inputs(device, secrets, 3, "node3", action), TIMEOUT_S)
+    return await AGENTS.call(agent, agent_parameters(device, secrets, 3, "node3", action), TIMEOUT_S)
 
 
 async def checked(world: NodeInMemory, parameters: dict[str, str], plugs: dict[str, str]) -> FenceTest:

@@ -4,7 +4,15 @@ from __future__ import annotations
 
 from itertools import count, pairwise
 
-from quorate.core.alerts import GONE_S, HOLD_S, MAX_TRIES, START_HOLD_S, AlertWatch, due_messages, with_result
+from quorate.core.alerts import (
+    HOLD_S,
+    MAX_TRIES,
+    RESOLVE_AFTER_S,
+    START_HOLD_S,
+    AlertTracker,
+    due_messages,
+    with_result,
+)
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
 from quorate.model.alerts import Alert, AlertReceiver
@@ -23,7 +31,7 @@ class Cluster:
     """A view with receivers, in which alerts are recorded at once."""
 
     def __init__(self, *receivers: AlertReceiver) -> None:
-        self.view, self.watch, self._ids = ClusterView(), AlertWatch(), count()
+        self.view, self.watch, self._ids = ClusterView(), AlertTracker(), count()
         for receiver in receivers or (AlertReceiver(name="Ops", way="mail", target="ops@example.org"),):
             self.view.alert_receivers[receiver.name.casefold()] = Versioned(receiver, 1)
 
@@ -56,13 +64,13 @@ def test_problem_that_lasts_is_told_once_and_its_end_too() -> None:
     assert cluster.at(hold_s + 1, problem()) == []
     assert cluster.told(hold_s + 1) == []
     assert cluster.at(20.0) == []
-    assert cluster.at(20.0 + GONE_S / 2, problem()) == [], "it came back, so it has not ended"
+    assert cluster.at(20.0 + RESOLVE_AFTER_S / 2, problem()) == [], "it came back, so it has not ended"
     assert cluster.at(40.0) == []
-    (ended,) = cluster.at(40.0 + GONE_S)
+    (ended,) = cluster.at(40.0 + RESOLVE_AFTER_S)
     assert (ended.id, ended.ended_s) == (alert.id, 40.0)
     assert cluster.told(60.0) == [("Ops", "ended")]
     assert cluster.told(61.0) == []
-    assert not cluster.watch.waits
+    assert not cluster.watch.has_pending
 
 
 def test_group_that_is_not_online_has_time_to_start_before_an_error_is_told() -> None:
@@ -86,7 +94,7 @@ def test_next_coordinator_goes_on_with_the_same_alert_and_id() -> None:
     cluster = Cluster()
     cluster.at(0.0, problem())
     (alert,) = cluster.at(10.0, problem())
-    cluster.watch = AlertWatch()  # the next coordinator knows only what is recorded
+    cluster.watch = AlertTracker()  # the next coordinator knows only what is recorded
     assert cluster.at(11.0, problem()) == cluster.at(99.0, problem()) == []
     assert [found.id for found, _, _ in due_messages(cluster.view, 12.0)] == [alert.id]
 
@@ -124,7 +132,7 @@ def test_lost_node_gives_one_message_at_the_beginning_and_one_at_the_end() -> No
     assert sorted(cluster.told(3.0)) == [("all", "began"), ("incidents", "began")]
     assert [alert.kind for alert in cluster.at(99.0, down, fragile)] == [fragile.code]
     assert cluster.told(99.0) == []
-    for now_s in (200.0, 200.0 + GONE_S):
+    for now_s in (200.0, 200.0 + RESOLVE_AFTER_S):
         cluster.at(now_s, fragile)
     assert cluster.told(220.0) == [("all", "ended")]
     assert cluster.told(200.0 + HOLD_S["warning"]) == [("all", "began")], "the warning has outlasted its cause"

@@ -26,7 +26,7 @@ def test_view_forgets_deleted_keys(prefix: str) -> None:
     for number in range(1000, 1010, 2):
         write(view, f"{prefix}{number}", b"{}", number)
         write(view, f"{prefix}{number}", None, number + 1)
-        view.touched.clear()
+        view.dirty.clear()
         sizes.add(len(pickle.dumps(view)))
     assert len(sizes) == 1
 

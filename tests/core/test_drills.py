@@ -9,10 +9,10 @@ from quorate.core.decision_time import DecisionTime
 from quorate.core.drills import (
     DRILL_TIMEOUT_S,
     DrillOutcome,
-    drained,
+    drain_intent,
     drill_outcome,
     drill_violations,
-    resumed,
+    resume_intent,
     scheduled_node,
     with_result,
 )
@@ -123,12 +123,12 @@ def test_drill_is_stopped_and_undone_if_another_node_fails(cluster: Cluster) -> 
         "interrupted",
         "the cluster was not safe any more: n3 is suspected to have failed",
     )
-    intent = drained(NodeIntent(), DRAIN, BEGAN_S)
+    intent = drain_intent(NodeIntent(), DRAIN, BEGAN_S)
     assert (intent.paused, intent.drain) == (True, "d")
-    undone = resumed(intent, DRAIN)
+    undone = resume_intent(intent, DRAIN)
     assert undone is not None
     assert not undone.paused
-    assert resumed(replace(intent, drain="by hand"), DRAIN) is None, "somebody drained the node in the meantime"
+    assert resume_intent(replace(intent, drain="by hand"), DRAIN) is None, "somebody drained the node in the meantime"
 
 
 def test_scheduled_drills_take_the_nodes_in_turn(cluster: Cluster) -> None:

@@ -55,14 +55,14 @@ def test_group_cannot_store_more_than_its_quota() -> None:
 
 def test_lock_belongs_to_one_resource_of_the_group_until_it_is_released() -> None:
     locks, group = ProgramLocks(), ("a", "b")
-    assert locks.take("shared", "a", "jobs", group) == "a"
-    assert locks.take("shared", "a", "jobs", group) == "a", "the same resource can ask again"
-    assert locks.take("own-b", "b", "jobs", group) == "a"
-    assert locks.take("shared", "c", "jobs", ("c",)) == "c", "other groups have their own locks"
+    assert locks.acquire("shared", "a", "jobs", group) == "a"
+    assert locks.acquire("shared", "a", "jobs", group) == "a", "the same resource can ask again"
+    assert locks.acquire("own-b", "b", "jobs", group) == "a"
+    assert locks.acquire("shared", "c", "jobs", ("c",)) == "c", "other groups have their own locks"
     locks.release("shared", "a", "jobs")
-    assert locks.take("own-b", "b", "jobs", group) == "b"
-    locks.reported("own-b", {})  # the host was started again
-    assert locks.take("shared", "a", "jobs", group) == "a"
-    locks.take("shared", "a", "more", group)
+    assert locks.acquire("own-b", "b", "jobs", group) == "b"
+    locks.restore("own-b", {})  # the host was started again
+    assert locks.acquire("shared", "a", "jobs", group) == "a"
+    locks.acquire("shared", "a", "more", group)
     locks.release("shared", "a")
-    assert [locks.take("own-b", "b", name, group) for name in ("jobs", "more")] == ["b", "b"]
+    assert [locks.acquire("own-b", "b", name, group) for name in ("jobs", "more")] == ["b", "b"]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from quorate.core.backup_schedule import RETRY_S, backup_status_problems, is_due, schedule_problems
-from quorate.core.history_retention import DAY_S, Entry, records_to_delete, tokens_to_delete
+from quorate.core.history_retention import DAY_S, HistoryRef, records_to_delete, tokens_to_delete
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.base import replace
 from quorate.model.change_id import change_id_time_s, create_change_id
@@ -16,8 +16,8 @@ NOW_S = 1_800_000_000.0
 SCHEDULE = ClusterSpec(name="a", id="x", backup_interval_min=60, backup_folder="/srv")
 
 
-def entry(revision: int, age_s: float) -> Entry:
-    return Entry(create_change_id(NOW_S - age_s, b"\0" * 10), revision)
+def entry(revision: int, age_s: float) -> HistoryRef:
+    return HistoryRef(create_change_id(NOW_S - age_s, b"\0" * 10), revision)
 
 
 def test_id_of_a_history_entry_contains_its_time() -> None:
@@ -34,7 +34,7 @@ def test_oldest_history_entries_are_deleted_first_and_very_new_ones_stay() -> No
     assert [one.revision for one in many] == list(range(1, 91))
     young = [entry(revision, 599.0) for revision in range(1, 100)]
     assert records_to_delete(young, NOW_S, keep_days=1, keep_number=5) == ()
-    damaged = Entry("~", 1)
+    damaged = HistoryRef("~", 1)
     assert records_to_delete([damaged, *young], NOW_S, keep_days=1, keep_number=99) == (damaged,)
     assert records_to_delete([damaged, *young], NOW_S, keep_days=1, keep_number=100) == ()
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from hypothesis import given, strategies
 
-from quorate.core.key_replacement import holders, next_state
+from quorate.core.key_replacement import key_holders, next_state
 from quorate.model.shared_keys import KEY_STEPS, KeyChange, KeyStatus, next_replacement
 
 UP = (1, 2, 3)
@@ -44,7 +44,7 @@ def test_new_keys_are_given_up_if_the_only_node_that_has_them_is_lost() -> None:
 
 def test_new_keys_are_kept_if_their_maker_is_lost_but_another_node_has_them() -> None:
     reached = {node: KeyStatus(number=2, step="accept") for node in (1, 2)}
-    assert holders(KeyChange(number=2), reached, (2, 3)) == (2,)
+    assert key_holders(KeyChange(number=2), reached, (2, 3)) == (2,)
     assert next_state(KeyChange(number=2, node_in_turn=1), reached, (2, 3)) == KeyChange(number=2, node_in_turn=3)
 
 

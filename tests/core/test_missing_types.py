@@ -9,7 +9,7 @@ from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.resource import explain_resource
 from quorate.core.missing_types import missing_type
-from quorate.core.placement.choose import place
+from quorate.core.placement.choose import rank_nodes
 from quorate.model import keys
 from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.type_reports import TypesStatus
@@ -25,7 +25,7 @@ def test_node_that_cannot_use_a_type_cannot_own_its_group() -> None:
     cluster.put(keys.status(2, "types"), status)
 
     def against(group: str) -> list[tuple[int, str, str, str]]:
-        found = place(cluster.view, cluster.view.groups[group].record, "place").against
+        found = rank_nodes(cluster.view, cluster.view.groups[group].record, "place").against
         return [(reason.node, reason.code, reason.subject, reason.detail) for reason in found]
 
     assert against("g") == [(2, "type_missing", "static_site", "there is no such file")]
@@ -43,7 +43,7 @@ def test_different_versions_of_a_type_are_shown_but_do_not_prevent_a_move() -> N
     assert (problem.code, problem.where) == ("type_versions_differ", "type.static_site")
     assert "old on n1; new on n2, n3" in problem.what
     cluster.assigned(1, "g")
-    assert place(cluster.view, cluster.view.groups["g"].record, "place").against == ()
+    assert rank_nodes(cluster.view, cluster.view.groups["g"].record, "place").against == ()
     nodes = {rank.name: rank.why for rank in explain_group(cluster.view, "g", DecisionTime(1000.0)).nodes}
     assert "has version new of the resource type static_site" in nodes["n3"]
     explained = explain_resource(cluster.view, cluster.view.resources["r"].record, DecisionTime(1000.0))
@@ -59,6 +59,6 @@ def test_node_owns_no_group_of_a_registered_type_until_it_has_a_version() -> Non
     cluster.put(keys.SPEC_TYPE + "own", RegisteredType(name="own", code=""))
     cluster.put(keys.status(1, "types"), TypesStatus(versions={"own": "older"}, received={"own": "older"}))
     cluster.put(keys.status(2, "types"), TypesStatus(versions={"own": "of its own file"}))
-    found = place(cluster.view, cluster.view.groups["g"].record, "place").against
+    found = rank_nodes(cluster.view, cluster.view.groups["g"].record, "place").against
     assert [(reason.node, reason.code) for reason in found] == [(3, "type_awaited")]
     assert missing_type(cluster.view, 3, ["own"]) is None, "a new database must still wait for the data of this node"

@@ -17,9 +17,9 @@ def test_resource_of_a_previous_incarnation_is_not_reported_as_online() -> None:
         return status.resources["r"].state, any(isinstance(one, BringOnline) for one in commands)
 
     step("a", 1)
-    run.reported("r", "online", "")
+    run.record_state("r", "online", "")
     assert step("a", 1) == ("online", False)
     run.contact_lost(frozenset(members))
     assert step("b", 2) == ("stopping", False)
-    run.reported("r", "offline", "")
+    run.record_state("r", "offline", "")
     assert step("b", 2)[1]

@@ -9,11 +9,11 @@ from in_memory.small_views import Cluster
 from in_memory.task_context import REPORT
 
 from quorate.core.authority.messages import Heard, Peer
-from quorate.core.authority.step_context import with_times
+from quorate.core.authority.step_context import with_lease_times
 from quorate.core.authority.timings import DEFAULT, WIDE, Timings
-from quorate.core.incidents.lapses import REPORT_DELAY_S, OwnLapses, interrupted_s
-from quorate.core.member_timings import is_settled, must_restart
-from quorate.core.suspend_limits import note_suspended, obstacle
+from quorate.core.incidents.lapses import REPORT_DELAY_S, LapseTracker, interrupted_s
+from quorate.core.member_timings import is_profile_settled, must_restart
+from quorate.core.suspend_limits import suspend_obstacle, update_suspended
 from quorate.core.timing_advice import lease_advice, takeover_bound_s
 from quorate.model import keys
 from quorate.model.lapses import PAUSES_KEPT_S, LapsesStatus
@@ -30,7 +30,7 @@ def changing(previous: ProfileName, new: ProfileName, lease: Timings, *elections
     cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="c", id="c", profile=new, settled_profile=previous))
     for node, found_ms in enumerate(elections_ms, 1):
         cluster.put(f"{keys.SPEC_NODE}{node}", NodeSpec(node=node, name=f"n{node}", votes=1))
-        cluster.put(keys.member(node), with_times(cluster.view.authority.members[node].record, lease.lease_times))
+        cluster.put(keys.member(node), with_lease_times(cluster.view.authority.members[node].record, lease.lease_times))
         cluster.put(keys.status(node, "store"), MemberStatus(node=node, incarnation=f"{node}.a", election_ms=found_ms))
     return cluster
 
@@ -51,8 +51,8 @@ def test_members_restart_one_by_one(lease: Timings, elections_ms: tuple[int, ...
 
 
 def test_lease_shrinks_only_after_all_members_have_the_quicker_timings() -> None:
-    assert not is_settled(changing("wide", "default", WIDE, 270, 270, 1000).view)
-    assert is_settled(changing("wide", "default", WIDE, 270, 270, 270).view)
+    assert not is_profile_settled(changing("wide", "default", WIDE, 270, 270, 1000).view)
+    assert is_profile_settled(changing("wide", "default", WIDE, 270, 270, 270).view)
 
 
 @pytest.mark.parametrize(
@@ -81,12 +81,12 @@ def with_groups() -> Cluster:
 
 def test_node_that_hears_a_suspended_node_knows_which_groups_are_frozen() -> None:
     view = with_groups().view
-    note_suspended(view, 1, replace(REPORT, heard=(Heard(Peer(2, "2.a"), 1, True, False, False, suspended=True),)))
+    update_suspended(view, 1, replace(REPORT, heard=(Heard(Peer(2, "2.a"), 1, True, False, False, suspended=True),)))
     assert (set(view.suspended_nodes), set(view.suspended_groups)) == ({2}, {"calm"})
-    assert obstacle(view, "strict") == "the type of resource strict-program does not allow it"
+    assert suspend_obstacle(view, "strict") == "the type of resource strict-program does not allow it"
 
 
-def written(cluster: Cluster, lapses: OwnLapses, now: float) -> LapsesStatus:
+def written(cluster: Cluster, lapses: LapseTracker, now: float) -> LapsesStatus:
     status = lapses.status(now, WALL_S + now)
     assert status is not None
     cluster.put(keys.status(2, "lapses"), status)
@@ -100,14 +100,14 @@ def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed
 ) -> None:
     """If packets still arrive, the clients were served until the lease ended."""
     cluster = with_groups()
-    lapses = OwnLapses(2, cluster.view, iter(packets).__next__)
+    lapses = LapseTracker(2, cluster.view, iter(packets).__next__)
     other = Heard(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6)
-    lapses.note(replace(REPORT, now=7.9, heard=(other,)), WALL_S + 7.9)
+    lapses.handle_report(replace(REPORT, now=7.9, heard=(other,)), WALL_S + 7.9)
     lapsed = replace(REPORT, now=9.0, lapsed_at=9.0, lease_until=9.0, suspended=("calm",), heard=(other,))
-    lapses.note(lapsed, WALL_S + 9.0)
+    lapses.handle_report(lapsed, WALL_S + 9.0)
     assert lapses.status(10.0, WALL_S + 10.0) is None
     back = replace(REPORT, now=11.6, lapsed_at=9.0, lease_until=13.0, heard=(other._replace(silent=False, at=11.6),))
-    lapses.note(back, WALL_S + 11.6)
+    lapses.handle_report(back, WALL_S + 11.6)
     cluster.group("new")  # it arrives after the resumption, so it was neither frozen nor killed
     cluster.resource("new-program", "new")
     cluster.assigned(2, "new")
@@ -123,13 +123,13 @@ def test_node_reports_the_length_of_a_silence_and_advises_a_lease_for_its_killed
 def test_node_that_had_to_kill_all_its_groups_advises_a_lease(stalled_at: float, advised: str) -> None:
     """A machine that stood still has heard nobody either, but the networks were not silent."""
     cluster = with_groups()
-    lapses, other = OwnLapses(2, cluster.view, int), Heard(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6)
-    lapses.note(replace(REPORT, now=7.0, incarnation="2.a"), WALL_S)
+    lapses, other = LapseTracker(2, cluster.view, int), Heard(Peer(1, "1.a"), 1, True, True, True, boot_id="b", at=7.6)
+    lapses.handle_report(replace(REPORT, now=7.0, incarnation="2.a"), WALL_S)
     lapsed = replace(REPORT, incarnation="2.a", lapsed_at=9.0, stalled_at=stalled_at, stalled_s=2.0, heard=(other,))
-    lapses.note(replace(lapsed, now=9.0, lease_until=9.0), WALL_S + 9.0)
-    lapses.note(replace(lapsed, now=9.2, lease_until=0.0, incarnation="2.b"), WALL_S + 9.2)
+    lapses.handle_report(replace(lapsed, now=9.0, lease_until=9.0), WALL_S + 9.0)
+    lapses.handle_report(replace(lapsed, now=9.2, lease_until=0.0, incarnation="2.b"), WALL_S + 9.2)
     back = replace(lapsed, now=11.6, incarnation="2.b", lease_until=13.0, heard=(other._replace(silent=False),))
-    lapses.note(back, WALL_S + 11.6)
+    lapses.handle_report(back, WALL_S + 11.6)
     written(cluster, lapses, 11.6 + REPORT_DELAY_S)
     (advice,) = lease_advice(cluster.view, DEFAULT, WALL_S + 20)
     assert advised in advice.what
@@ -137,9 +137,9 @@ def test_node_that_had_to_kill_all_its_groups_advises_a_lease(stalled_at: float,
 
 def test_stalls_are_advice_until_the_lease_is_longer_or_30_days_have_passed() -> None:
     cluster = with_groups()
-    lapses = OwnLapses(2, cluster.view, int)
+    lapses = LapseTracker(2, cluster.view, int)
     for at, stalled_s in enumerate((0.0, 2.4, 0.5, 2.0)):
-        lapses.note(replace(REPORT, stalled_at=float(at), stalled_s=stalled_s), WALL_S + at)
+        lapses.handle_report(replace(REPORT, stalled_at=float(at), stalled_s=stalled_s), WALL_S + at)
     written(cluster, lapses, 5.0)
     (advice,) = lease_advice(cluster.view, DEFAULT, WALL_S + 20)
     assert advice.what.startswith("node n2 stalled for 2.4 s (the longest of 2 times in 30 days); a lease of 4 s")

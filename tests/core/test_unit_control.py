@@ -7,7 +7,7 @@ from in_memory.small_views import Cluster
 
 from quorate.core.fencing.required_proof import required_level
 from quorate.core.group_run.start_order import StartOrder
-from quorate.core.placement.choose import place
+from quorate.core.placement.choose import rank_nodes
 from quorate.model import keys
 from quorate.model.resources.units import UnitsStatus, UnitState, unit_of
 
@@ -64,7 +64,7 @@ def test_report_of_a_previous_incarnation_does_not_count_as_control_of_a_unit(cl
 def test_node_without_the_unit_cannot_own_the_group(cluster: Cluster) -> None:
     report(cluster, 1, "controlled")
     report(cluster, 2, "missing")
-    placement = place(cluster.view, cluster.view.groups["g"].record, "place")
+    placement = rank_nodes(cluster.view, cluster.view.groups["g"].record, "place")
     assert [(reason.node, reason.code, reason.subject) for reason in placement.against] == [
         (2, "unit_missing", "nginx.service")
     ]

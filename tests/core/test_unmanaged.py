@@ -6,7 +6,7 @@ import pytest
 from in_memory.small_views import Cluster
 
 from quorate.control.queries.blocked import unmanaged_problems
-from quorate.core.unmanaged import LeaseState, machine_action, unmanaged_obstacle
+from quorate.core.unmanaged import LeaseState, unmanaged_obstacle, vm_action
 from quorate.model import keys
 from quorate.model.resources.unmanaged import ServersStatus, UnmanagedServer
 from quorate.model.versions import OWN_SOFTWARE
@@ -71,8 +71,8 @@ def test_machine_is_stopped_only_if_it_can_be_a_second_one(node: int, state: str
     cluster.status(states=state)
     given = {name: name not in lacks for name in ("may_stop", "is_guarded")}
     lease: LeaseState = "missing" if "has_lease" in lacks else "awaited" if "first_lease" in lacks else "valid"
-    assert machine_action(cluster.view, "r", node, lease=lease, **given) == action
+    assert vm_action(cluster.view, "r", node, lease=lease, **given) == action
 
 
 def test_restarted_service_stops_no_machine_before_it_has_read_the_database() -> None:
-    assert machine_action(Cluster().view, "r", 1, may_stop=True, lease="valid", is_guarded=True) == "undecided"
+    assert vm_action(Cluster().view, "r", 1, may_stop=True, lease="valid", is_guarded=True) == "undecided"

@@ -20,10 +20,10 @@ from quorate.control.queries.explain import explain_group_view, explain_node_vie
 from quorate.control.queries.incidents import list_incidents, show_incident
 from quorate.control.queries.stale_data import store_outage_problem
 from quorate.control.queries.status import cluster_status
-from quorate.core.alerts import AlertWatch, due_messages, with_result
+from quorate.core.alerts import AlertTracker, due_messages, with_result
 from quorate.core.cluster_view import ClusterView
 from quorate.core.incidents.recorder import IncidentRecorder
-from quorate.core.membership.deletion_of_node import deletion_of_node
+from quorate.core.membership.deletion_of_node import node_deletion_writes
 from quorate.core.replication.replica import ReplicaState
 from quorate.model import keys
 from quorate.model.alerts import AlertReceiver
@@ -68,7 +68,7 @@ class ReaderStage(GroupStage):
         self.cluster.put(keys.SPEC_CLUSTER, ClusterSpec(name="alpha", id="3b6bb8b8", time_zone="UTC"))
         self.cluster.put(keys.SPEC_ALERT + "ops", AlertReceiver(name="ops", way="webhook", target="https://ops"))
         self.cluster.watch = self._changed
-        self._incidents, self._alerts, self._ids = IncidentRecorder(), AlertWatch(), itertools.count(1)
+        self._incidents, self._alerts, self._ids = IncidentRecorder(), AlertTracker(), itertools.count(1)
         self._names: dict[int, str] = {}
         self._events: list[Event] = []
         self._messages: list[str] = []
@@ -201,7 +201,7 @@ class ReaderStage(GroupStage):
         node = self._number(name)
         record = EvictedNode(node=node, name=name, at="", at_s=self.cluster.wall_s(), author="ann")
         self._happens("evicted", name)
-        self.cluster.commit((), deletion_of_node(self.view, self.view.nodes[node].record, record, []))
+        self.cluster.commit((), node_deletion_writes(self.view, self.view.nodes[node].record, record, []))
         self.cluster.commit((), [Delete(keys.KEY_CHANGE)])  # the keys were replaced
         return self.settle()
 

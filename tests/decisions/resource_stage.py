@@ -11,8 +11,8 @@ from typing import Any, ClassVar
 
 from decisions.replay import Stage, Verb
 from decisions.written_fields import seconds, written_fields
-from quorate.core.group_run import BringOnline, Command, ForceOffline, GroupRun, Respecify, TakeOffline
-from quorate.core.reasons import sentence
+from quorate.core.group_run import BringOnline, Command, ForceOffline, GroupRun, TakeOffline, UpdateSpec
+from quorate.core.reasons import reason_sentence
 from quorate.model.base import replace
 from quorate.model.common_properties import RESOURCE
 from quorate.model.resources.dependency import parse_dependency
@@ -110,12 +110,12 @@ class ResourceStage(Stage):
         return self.settle()
 
     def crashes(self, name: str) -> Iterable[str]:
-        self.run.reported(name, "failed", "it crashed")
+        self.run.record_state(name, "failed", "it crashed")
         return self.settle()
 
     def becomes(self, name: str, state: str) -> Iterable[str]:
         """The result of a slow start or stop."""
-        self.run.reported(name, state.replace(" ", "_"), "")  # type: ignore[arg-type]
+        self.run.record_state(name, state.replace(" ", "_"), "")  # type: ignore[arg-type]
         return self.settle()
 
     def host_ends(self, name: str) -> Iterable[str]:
@@ -158,9 +158,9 @@ class ResourceStage(Stage):
         """The hosts continue. The new service reads its last fact and the inventory."""
         assert self.status is not None
         previous, self.run = self.run, GroupRun("g")
-        self.run.resume(self.status, self.now, self._wall())
+        self.run.restore(self.status, self.now, self._wall())
         for name, known in previous.resources.items():
-            self.run.reported(name, known.state, known.detail, known.flags)
+            self.run.record_state(name, known.state, known.detail, known.flags)
         return self.settle()
 
     def asks_to_fail(self, name: str) -> Iterable[str]:
@@ -177,7 +177,7 @@ class ResourceStage(Stage):
         """`fails`, or `works`: the resource type clears the failure."""
         run = self.run.resources[name]
         flags = replace(run.flags, embedded="a thread hangs" if what == "fails" else "")
-        self.run.reported(name, run.state, "", flags)
+        self.run.record_state(name, run.state, "", flags)
         return self.settle()
 
     def check(self, name: str, what: str) -> Iterable[str]:
@@ -187,13 +187,13 @@ class ResourceStage(Stage):
         if what != "passes":
             has_passed = run.flags.check is not None and run.flags.check.has_passed
             result = CheckResult(check_id=check_id, state="failed", problem="HTTP status 500", has_passed=has_passed)
-        self.run.reported(name, run.state, "", replace(run.flags, check=result))
+        self.run.record_state(name, run.state, "", replace(run.flags, check=result))
         return self.settle()
 
     def interface(self, name: str, what: str) -> Iterable[str]:
         """The host reports that the interface of an address is `lost`, or `back`."""
         run = self.run.resources[name]
-        self.run.reported(name, run.state, "", replace(run.flags, waits_for_network=what == "lost"))
+        self.run.record_state(name, run.state, "", replace(run.flags, waits_for_network=what == "lost"))
         return self.settle()
 
     def maintenance(self, name: str, what: str) -> Iterable[str]:
@@ -216,7 +216,7 @@ class ResourceStage(Stage):
         return self.settle()
 
     def ends_badly(self, name: str) -> Iterable[str]:
-        self.run.reported(name, "unable_to_stop", "it does not end")
+        self.run.record_state(name, "unable_to_stop", "it does not end")
         stuck = self.run.resource_that_needs_fencing(self.members)
         return [*self.settle(), f"the node must end for {stuck}" if stuck else "the node need not end"]
 
@@ -265,23 +265,23 @@ class ResourceStage(Stage):
             case BringOnline(spec=spec):
                 yield f"online {spec.name}"
                 if spec.id in self.slow_start:
-                    self.run.reported(spec.id, "starting", "")
+                    self.run.record_state(spec.id, "starting", "")
                 else:
-                    self.run.reported(spec.id, *self.starting.get(spec.id, ("online", "")))
+                    self.run.record_state(spec.id, *self.starting.get(spec.id, ("online", "")))
             case TakeOffline(resource=resource):
                 yield f"offline {resource}"
                 self._stop(resource)
             case ForceOffline(resource=resource):
                 yield f"end {resource}"
                 self._stop(resource)
-            case Respecify(spec=spec, maintained=maintained):
+            case UpdateSpec(spec=spec, maintained=maintained):
                 if maintained is not None:
                     yield f"{'overlook' if maintained else 'respect'} the health of {spec.name}"
                     run = self.run.resources[spec.id]
-                    self.run.reported(spec.id, run.state, "", replace(run.flags, maintained=maintained))
+                    self.run.record_state(spec.id, run.state, "", replace(run.flags, maintained=maintained))
 
     def _stop(self, resource: str) -> None:
-        self.run.reported(resource, "stopping" if resource in self.slow_stop else "offline", "")
+        self.run.record_state(resource, "stopping" if resource in self.slow_stop else "offline", "")
 
     def _changes(self) -> Iterator[str]:
         for name, run in sorted(self.run.resources.items()):
@@ -297,7 +297,7 @@ class ResourceStage(Stage):
 
     def _gives_up(self) -> Iterator[str]:
         reason = self.status.gives_up if self.status is not None else None
-        words = sentence(reason, str) if reason is not None else ""
+        words = reason_sentence(reason, str) if reason is not None else ""
         if words != self._gave_up:
             self._gave_up = words
             yield f"the group should leave: {words}" if words else "the group need not leave any more"

@@ -10,7 +10,7 @@ import math
 from collections.abc import Callable, Collection, Iterable, Iterator
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.group_run import BringOnline, Command, ForceOffline, Respecify, TakeOffline
+from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.replication.replica import ReplicaState
 from quorate.model import keys
@@ -155,7 +155,7 @@ class SmallCluster:
             for output in group_owner.run(group, self.now, self.incarnation(node), order, lease_valid=True, up=True):
                 if isinstance(output, HostCommand):
                     self._obey(node, group, output.command)
-                    busy = busy or not isinstance(output.command, Respecify)
+                    busy = busy or not isinstance(output.command, UpdateSpec)
         request = group_owner.report_status(math.inf)  # without pauses
         if request is not None:
             self.commit(request.guards, request.writes)
@@ -174,7 +174,7 @@ class SmallCluster:
                 self._host_reports(
                     node, group, resource, "stopping" if resource in self.slow else "offline", "", NO_FLAGS
                 )
-            case Respecify():
+            case UpdateSpec():
                 return
 
     def replica_reports(self, resource: str, node: int, state: ReplicaState) -> None:

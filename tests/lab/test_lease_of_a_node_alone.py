@@ -11,7 +11,7 @@ from real_nodes.made_labs import namespaced, on_loopback, quorate_output, run_pr
 from real_nodes.under_watch import Cluster, until
 from real_nodes.witness_hosts import Witness
 
-from quorate.core.authority.lease_alone import ALONE_LEASE_S
+from quorate.core.authority.lease_alone import SINGLE_NODE_LEASE_S
 from quorate.lab.scenario import Scenario
 from quorate.runtime.clock import boot_time_s
 
@@ -25,7 +25,7 @@ def keeping_lease(cluster: Cluster, node: str = "node1") -> Iterator[None]:
     """Check that the lease lasts through this block, and until a later renewal."""
     before = cluster.lease(node)
     yield
-    later_s = boot_time_s() + ALONE_LEASE_S
+    later_s = boot_time_s() + SINGLE_NODE_LEASE_S
     until("the lease is renewed", lambda: cluster.lease(node).lease_until_s > later_s, TIMEOUT_S)
     after = cluster.lease(node)
     assert (after.incarnation_hash, after.suspended_s) == (before.incarnation_hash, before.suspended_s)

@@ -9,7 +9,7 @@ from simulator.run import run
 from simulator.world import World
 
 from quorate.core.authority.timings import DEFAULT
-from quorate.core.network.paths import LARGE_EVERY
+from quorate.core.network.paths import MTU_PROBE_EVERY
 
 pytestmark = [pytest.mark.no_cover, pytest.mark.slow]
 
@@ -38,7 +38,7 @@ def takeover_s(world: World, lost: int) -> float:
 def test_average_node_sends_heartbeats_as_if_it_had_less_than_four_peers(nodes: int) -> None:
     world, intervals = settled(nodes, 3)[0], 24
     world.run(until=world.now + intervals * DEFAULT.heartbeat_s)
-    for_one_peer = intervals * len(world.options.networks) * (1 + 1 / LARGE_EVERY)
+    for_one_peer = intervals * len(world.options.networks) * (1 + 1 / MTU_PROBE_EVERY)
     assert 2 < world.counts[0, "heartbeat"] / nodes / for_one_peer < 4
 
 

@@ -55,12 +55,12 @@ def test_groups_move_for_nothing_without_a_new_try_on_the_target(monkeypatch: py
 
 
 def test_groups_move_for_nothing_if_a_recovering_node_counts_as_failed(monkeypatch: pytest.MonkeyPatch) -> None:
-    right = check_judge.CheckJudge._state
+    right = check_judge.CheckEvaluator._state
 
-    def broken(judge: check_judge.CheckJudge, now_s: float) -> CheckState | None:
+    def broken(judge: check_judge.CheckEvaluator, now_s: float) -> CheckState | None:
         return "failed" if (state := right(judge, now_s)) == "recovering" else state
 
-    monkeypatch.setattr(check_judge.CheckJudge, "_state", broken)
+    monkeypatch.setattr(check_judge.CheckEvaluator, "_state", broken)
     assert any(map(moves_after_common_loss, range(5)))
 
 

@@ -15,8 +15,8 @@ from simulator.recovery.site import Reader, Site
 from simulator.run import replay_command
 
 from quorate.control.queries.status import cluster_status
-from quorate.core.authority.timings import in_force
-from quorate.core.failover.hanging_disk import REPORTS_S
+from quorate.core.authority.timings import effective_timings
+from quorate.core.failover.hanging_disk import RESET_DELAY_S
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.workload import ResourceFlags
@@ -94,7 +94,7 @@ def test_quarantine_ends_for_a_group_that_needs_the_node_as_the_forecast_says() 
 @pytest.mark.no_cover
 def test_nobody_suspects_the_node_whose_port_returns_last_during_a_long_lease() -> None:
     """A fence device would switch this node off."""
-    site = running(timings=in_force("default", lease_ms=12_000))
+    site = running(timings=effective_timings("default", lease_ms=12_000))
     inject(site, Fault(site.now, "silence", (1, 2, 3), 10.0, apart_s=4.0))
     site.wait(9.5)
     assert [loop.membership.awaited for loop in site.daemons().values()] == [{3}, {3}]
@@ -187,10 +187,10 @@ def test_node_with_a_hanging_disk_waits_for_the_reports_of_others_before_its_res
     loop = site.daemons()[owner]
     loop.host_state("g1", "g1b", "unable_to_stop", "its disk hangs", ResourceFlags(disk_hangs=True))
     site.nodes[owner].service.step()
-    site.wait(REPORTS_S - 1.0)
-    assert not loop.membership.gives_up
+    site.wait(RESET_DELAY_S - 1.0)
+    assert not loop.membership.is_giving_up
     site.wait(2.0)
-    assert loop.membership.gives_up
+    assert loop.membership.is_giving_up
 
 
 def test_group_on_a_node_that_fails_its_check_tries_a_repaired_node_again() -> None:

@@ -10,12 +10,12 @@ from simulator.stories import network_scripts as scripts
 from simulator.stories.scripts import coordinator
 from simulator.world import World
 
-from quorate.core.authority.timings import Pace
+from quorate.core.authority.timings import HeartbeatTiming
 
 pytestmark = [pytest.mark.no_cover, pytest.mark.slow]
 
 BEGIN_S = 8.0
-FAR = Pace(0.22, 1.1)
+FAR = HeartbeatTiming(0.22, 1.1)
 
 
 def world(seed: int, sites: tuple[int, ...]) -> World:

@@ -16,7 +16,7 @@ from typing import get_args
 
 import pytest
 
-from quorate.core.reasons import sentence
+from quorate.core.reasons import reason_sentence
 from quorate.model.membership import Proof
 from quorate.model.messages.catalogue import AREAS, EVENTS, REASONS, STATUSES, http_status, message
 from quorate.model.messages.events import EVENTS as ALL_EVENTS
@@ -155,7 +155,7 @@ def test_causes_and_proofs_of_the_source_are_those_of_the_catalogue() -> None:
 @pytest.mark.parametrize("code", ALL_REASONS)
 def test_every_reason_is_complete_with_and_without_details(code: str) -> None:
     for reason in (Reason(code=code), Reason(code=code, node=2, subject="web", detail="x")):
-        words = sentence(reason, str)
+        words = reason_sentence(reason, str)
         assert "{" not in words
         assert words == words.strip()
 

@@ -37,7 +37,7 @@ from quorate.control.execution.names import unknown_name
 from quorate.core.authority.messages import Acknowledgement, GroupLimit, Heartbeat, Peer, SuspendLimits
 from quorate.core.authority.timings import FAST
 from quorate.core.network.sessions import Envelope
-from quorate.core.quorum.member_health import durations, line_with_cause
+from quorate.core.quorum.member_health import find_failure_cause, parse_fsync_metrics
 from quorate.model import keys
 from quorate.model.backup.archive import BACKUP_FORMAT, BackupEntry, BackupManifest
 from quorate.model.backup.checkpoint import FileEntry, FileTree
@@ -262,8 +262,8 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
     "words of etcd": Parser(
         lambda data: (
             parse_version(data.decode(errors="replace")),
-            durations(data.decode(errors="replace")),
-            line_with_cause(data.decode(errors="replace").splitlines()),
+            parse_fsync_metrics(data.decode(errors="replace")),
+            find_failure_cause(data.decode(errors="replace").splitlines()),
         ),
         (b"etcd Version: 3.4.23\n", b"etcd_disk_wal_fsync_duration_seconds_sum 1.5\n", b'{"msg":"panic:","error":"x"}'),
     ),

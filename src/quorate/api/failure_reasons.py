@@ -14,14 +14,14 @@ from quorate.control.groups.replicas import replica_request_problem, requested_n
 from quorate.control.queries.explain import decision_time_now
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_clone_instance
-from quorate.core.decision_time import CLOCK_DIFFERENCE_S
+from quorate.core.decision_time import MAX_CLOCK_SKEW_S
 from quorate.core.drills import drill_sentence
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.remedies import steps_before_vote_removal, steps_to_accept_group
 from quorate.core.failover.replica_answers import replicated_resource
-from quorate.core.membership.eviction_steps import stuck_groups, vote_obstacle
+from quorate.core.membership.eviction_steps import unmovable_groups, vote_obstacle
 from quorate.core.membership.versions import software_of
-from quorate.core.placement.choose import place
+from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import format_reason, node_name
 from quorate.model import keys
@@ -59,7 +59,7 @@ def failure_reasons(context: Context, done: ChangeResult, began_s: float) -> tup
     name, details = found.group, _explain_command(found.group)
 
     def problem(why: str) -> Problem:
-        steps = "; ".join(found.steps_against(why)) or details
+        steps = "; ".join(found.remedies_for(why)) or details
         return error("group_does_not_run", where=name, group=name, reason=why, steps=steps)
 
     return tuple(limited_problems(found.causes(), problem))
@@ -110,7 +110,7 @@ def _node_failure_reasons(context: Context, done: ChangeResult, node: int) -> tu
         return (error("node_not_upgraded", where=done.name, node=done.name, why=why),)
     if intent.eviction is None and not intent.drain:
         return (error("drain_cancelled", where=done.name, node=done.name),)
-    found = [_cannot_leave(view, group, node) for group in stuck_groups(view, node)]
+    found = [_cannot_leave(view, group, node) for group in unmovable_groups(view, node)]
     for instance in filter(is_clone_instance, wait.groups_of(view, node)):
         found += failure_reasons(context, ChangeResult(id=instance, name=view.group_name(instance)), 0.0)
     if intent.eviction and (obstacle := vote_obstacle(view, node)):
@@ -131,7 +131,7 @@ def _not_on_target(view: ClusterView, group: str, began_s: float) -> Problem:
         if known_group != group or node == now.owner:
             continue
         for resource, status in known.record.resources.items():
-            recent = node == now.former or status.failed_at_s >= began_s - CLOCK_DIFFERENCE_S
+            recent = node == now.former or status.failed_at_s >= began_s - MAX_CLOCK_SKEW_S
             if status.last_failure and recent and resource in view.resources:
                 failure = status.failed_at_s, f"{view.resources[resource].record.name}: {status.last_failure}"
                 failures[node] = max(failure, failures.get(node, failure))
@@ -148,7 +148,7 @@ def _not_on_target(view: ClusterView, group: str, began_s: float) -> Problem:
 
 def _cannot_leave(view: ClusterView, group: str, node: int) -> Problem:
     spec, placement_state = view.groups[group].record, PlacementState(view)
-    found = [reason for reason in place(placement_state, spec, "move").against if reason.node != node]
+    found = [reason for reason in rank_nodes(placement_state, spec, "move").against if reason.node != node]
     against = "; ".join(format_reason(view, reason) for reason in found)
     steps = "; or ".join(steps_to_accept_group(placement_state, spec, found)) or _explain_command(spec.name)
     return error(

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
 from quorate.adapters.profiles import CONTEXT_ENVIRONMENT
-from quorate.core.validation.proposal import Proposal
+from quorate.core.validation.proposal import ClusterProposal
 from quorate.model.base import Damaged, LocalValue, decode
 from quorate.model.problems import Problem, error
 from quorate.runtime.child_programs import ProgramResult
@@ -34,7 +34,7 @@ class ClusterSetup(LocalValue):
     """Carries out a proposal. `run` gets the name of a machine, a command, and the input of this command."""
 
     name: str
-    proposal: Proposal
+    proposal: ClusterProposal
     options: Sequence[str]
     """Further options of `cluster create` for the first node."""
     node_options: Sequence[str]

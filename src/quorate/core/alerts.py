@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Final, Literal
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import CLOCK_DIFFERENCE_S
+from quorate.core.decision_time import MAX_CLOCK_SKEW_S
 from quorate.core.reasons import node_name
 from quorate.model.alerts import INCIDENT, Alert, AlertReceiver, AlertSeverity, Delivery
 from quorate.model.base import MutableState, replace
@@ -21,12 +21,12 @@ HOLD_S: Final[dict[AlertSeverity, float]] = {"error": 5.0, "warning": 60.0}
 """Seconds that a problem must last before it becomes an alert. Most warnings clear by themselves."""
 START_HOLD_S: Final = 30.0
 """The hold time for a group that is not online yet, so that an ordinary start or move raises no alert."""
-GONE_S: Final = 10.0
+RESOLVE_AFTER_S: Final = 10.0
 """Seconds that a problem must be absent before its alert is resolved."""
-OLDEST_INCIDENT_S: Final = 3600.0
+MAX_INCIDENT_AGE_S: Final = 3600.0
 """Maximum age of an incident that still becomes an alert, in seconds."""
 FIRST_RETRY_S: Final = 10.0
-LONGEST_RETRY_S: Final = 600.0
+MAX_RETRY_DELAY_S: Final = 600.0
 """Maximum delay before a notification is retried, in seconds. The delay doubles with each attempt."""
 MAX_TRIES: Final = 150
 """Maximum attempts for one notification. Together they take about a day."""
@@ -34,7 +34,7 @@ ALERTS_KEPT: Final = 100
 NODE_DOWN: Final = "node_not_up"
 AFTER_NODE_LOSS: Final = frozenset({"store_no_further_loss", "no_failover_target"})
 """The warnings that the loss of a node can cause. The alert about the node includes them."""
-TOGETHER_S: Final = 10.0
+CORRELATION_WINDOW_S: Final = 10.0
 """A problem that began more than this many seconds before a node was lost has another cause."""
 
 Phase = Literal["began", "ended"]
@@ -42,12 +42,12 @@ Condition = tuple[str, str]
 """The kind and the subject of an alert."""
 
 
-class AlertWatch(MutableState):
+class AlertTracker(MutableState):
     """Tracks how long each problem has lasted, and how long the problem of each open alert has been absent."""
 
     _since: dict[Condition, float] = {}
     _gone: dict[str, float] = {}
-    waits: bool = False
+    has_pending: bool = False
     """True if a problem may soon become an alert, or an alert may soon be resolved."""
 
     def update(
@@ -73,8 +73,10 @@ class AlertWatch(MutableState):
         made = [self._with_consequences(one, new, losses) if one.kind == NODE_DOWN else one for one in made]
         gone = {alert.id: alert for condition, alert in open_alerts.items() if condition not in current}
         self._gone = {own: min(self._gone.get(own, now_s), now_s) for own in gone}
-        ended = [replace(gone[own], ended_s=since) for own, since in self._gone.items() if now_s - since >= GONE_S]
-        self.waits = len(ended) < len(gone) or len(made) < len(current.keys() - open_alerts.keys())
+        ended = [
+            replace(gone[own], ended_s=since) for own, since in self._gone.items() if now_s - since >= RESOLVE_AFTER_S
+        ]
+        self.has_pending = len(ended) < len(gone) or len(made) < len(current.keys() - open_alerts.keys())
         return [*sorted(made, key=lambda one: not one.includes), *ended, *incidents]
 
     def _with_consequences(
@@ -84,7 +86,7 @@ class AlertWatch(MutableState):
         found = {
             condition: problem.what
             for condition, problem in new.items()
-            if problem.code in AFTER_NODE_LOSS and self._since[condition] >= alert.began_s - TOGETHER_S
+            if problem.code in AFTER_NODE_LOSS and self._since[condition] >= alert.began_s - CORRELATION_WINDOW_S
         }
         if (incident := losses.get((alert.kind, alert.subject))) is not None:
             outcome = incident.what.partition("; ")[2] or incident.what  # its first part names the node again
@@ -106,10 +108,10 @@ def _node_losses(view: ClusterView, incidents: Iterable[Alert]) -> dict[Conditio
     return found
 
 
-def alert_of(problem: Problem, own: str, began_s: float) -> Alert:
-    """Return the alert about a problem, with the id `own`."""
+def alert_of(problem: Problem, alert_id: str, began_s: float) -> Alert:
+    """Return the alert about a problem, with the id `alert_id`."""
     return Alert(
-        id=own,
+        id=alert_id,
         kind=problem.code,
         severity=_severity(problem),
         subject=problem.where,
@@ -131,7 +133,7 @@ def _new_incidents(view: ClusterView, now_s: float) -> Iterator[Alert]:
     """Yield an alert for each new incident. The id is derived from the incident, so there are no duplicates."""
     first_s = min((known.record.since_s for known in view.alert_receivers.values()), default=now_s)
     for own, known in view.incidents.items():
-        if id_of_incident(own) not in view.alerts and known.record.began_s >= max(first_s, now_s - OLDEST_INCIDENT_S):
+        if id_of_incident(own) not in view.alerts and known.record.began_s >= max(first_s, now_s - MAX_INCIDENT_AGE_S):
             yield _incident_alert(known.record, is_drill=_belongs_to_drill(view, known.record))
 
 
@@ -139,7 +141,7 @@ def _belongs_to_drill(view: ClusterView, incident: Incident) -> bool:
     """Return True if a drill caused the incident."""
     drills = (known.record for known in view.drills.values() if known.record.node in incident.nodes)
     return any(
-        drill.began_s and drill.began_s - CLOCK_DIFFERENCE_S <= incident.began_s <= (drill.ended_s or incident.began_s)
+        drill.began_s and drill.began_s - MAX_CLOCK_SKEW_S <= incident.began_s <= (drill.ended_s or incident.began_s)
         for drill in drills
     )
 
@@ -162,7 +164,7 @@ def _incident_alert(incident: Incident, *, is_drill: bool) -> Alert:
     )
 
 
-def wants(receiver: AlertReceiver, alert: Alert) -> bool:
+def is_subscribed(receiver: AlertReceiver, alert: Alert) -> bool:
     """Return True if the receiver is subscribed to this alert."""
     return passes_filters(receiver, alert.kind, alert.severity) and alert.began_s >= receiver.since_s
 
@@ -176,7 +178,7 @@ def passes_filters(receiver: AlertReceiver, kind: str, severity: AlertSeverity) 
     return is_severe and (not receiver.kinds or kind in receiver.kinds) and not receiver.alive_every_s
 
 
-def including(view: ClusterView, alert: Alert, now_s: float) -> Iterator[Alert]:
+def covering_alerts(view: ClusterView, alert: Alert, now_s: float) -> Iterator[Alert]:
     """Yield the alerts whose notifications already cover `alert`.
 
     A problem that outlasts its cause is not covered, and needs its own notification.
@@ -195,32 +197,37 @@ def due_messages(view: ClusterView, now_s: float) -> Iterator[tuple[Alert, Alert
     """
     for alert in sorted((known.record for known in view.alerts.values()), key=lambda one: one.began_s):
         for name, known in view.alert_receivers.items():
-            told = alert.deliveries.get(name, Delivery())
+            delivery = alert.deliveries.get(name, Delivery())
             phase: Phase = "ended" if alert.ended_s and alert.lasts else "began"
             if (
-                is_due(told, phase, now_s)
-                and wants(known.record, alert)
-                and (told.began or not any(wants(known.record, other) for other in including(view, alert, now_s)))
+                is_due(delivery, phase, now_s)
+                and is_subscribed(known.record, alert)
+                and (
+                    delivery.began
+                    or not any(is_subscribed(known.record, other) for other in covering_alerts(view, alert, now_s))
+                )
             ):
                 yield alert, known.record, phase
 
 
-def is_due(told: Delivery, phase: Phase, now_s: float) -> bool:
+def is_due(delivery: Delivery, phase: Phase, now_s: float) -> bool:
     """Return True if a notification is undelivered, has attempts left, and its retry delay has passed."""
-    is_told = told.ended if phase == "ended" else told.began
-    pause_s = min(FIRST_RETRY_S * 2 ** max(told.tries - 1, 0), LONGEST_RETRY_S) if told.tries else 0.0
-    return not is_told and told.tries < MAX_TRIES and abs(now_s - told.tried_s) >= pause_s  # a clock can go back
+    is_delivered = delivery.ended if phase == "ended" else delivery.began
+    pause_s = min(FIRST_RETRY_S * 2 ** max(delivery.tries - 1, 0), MAX_RETRY_DELAY_S) if delivery.tries else 0.0
+    return (
+        not is_delivered and delivery.tries < MAX_TRIES and abs(now_s - delivery.tried_s) >= pause_s
+    )  # a clock can go back
 
 
 def with_result(alert: Alert, receiver: str, phase: Phase, now_s: float, problem: str) -> Alert:
     """Return the alert with the result of a delivery attempt. `problem` is empty on success."""
     name = receiver.casefold()
-    told = alert.deliveries.get(name, Delivery())
+    delivery = alert.deliveries.get(name, Delivery())
     if problem:
-        told = replace(told, tries=told.tries + 1, tried_s=now_s, problem=problem)
+        delivery = replace(delivery, tries=delivery.tries + 1, tried_s=now_s, problem=problem)
     else:
-        told = Delivery(began=True, ended=phase == "ended", tried_s=now_s)
-    return replace(alert, deliveries={**alert.deliveries, name: told})
+        delivery = Delivery(began=True, ended=phase == "ended", tried_s=now_s)
+    return replace(alert, deliveries={**alert.deliveries, name: delivery})
 
 
 def surplus_alerts(view: ClusterView) -> list[str]:

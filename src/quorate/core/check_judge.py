@@ -11,7 +11,7 @@ from quorate.model.base import replace
 from quorate.model.checks import CheckReport, CheckSpec, CheckState
 
 
-class CheckJudge:
+class CheckEvaluator:
     """Evaluates one check, for one incarnation of a node and one version of the check's settings."""
 
     def __init__(self, view: ClusterView, spec: CheckSpec, node: int, incarnation: str) -> None:
@@ -27,11 +27,11 @@ class CheckJudge:
         passes = self._result is not None and self._result.state == "passed"
         return passes and self._newest_failure() > self._began_at_revision
 
-    def begin_try(self) -> None:
+    def begin_attempt(self) -> None:
         """Record the store revision that this node has seen before it runs the check."""
         self._began_at_revision = self._view.position.revision
 
-    def end_try(self, problem: str, now_s: float, wall_s: float) -> None:
+    def end_attempt(self, problem: str, now_s: float, wall_s: float) -> None:
         """Record the result of the attempt. `problem` is empty on success."""
         self._failures = self._failures + 1 if problem else 0
         self._good_since_s = None if problem else now_s if self._good_since_s is None else self._good_since_s
@@ -55,7 +55,7 @@ class CheckJudge:
         has_passed = last is None or last.state == "passed" or now_s - self._good_since_s >= recovery_s
         return "passed" if has_passed else "recovering"
 
-    def news(self) -> CheckReport | None:
+    def report_to_write(self) -> CheckReport | None:
         """Return the result if it must be written to the store now; otherwise None."""
         own, known = self._result, check_report(self._view, self._spec.name, self._node)
         if own is None or known is None or known.record.state != own.state:

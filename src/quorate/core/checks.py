@@ -52,7 +52,9 @@ def _obstacles(view: ClusterView, group: GroupSpec, node: int) -> list[Reason]:
     return found
 
 
-def gains(view: ClusterView, group: GroupSpec, node: int, other: int, *, recovering: bool = False) -> list[Reason]:
+def checks_fixed_by_move(
+    view: ClusterView, group: GroupSpec, node: int, other: int, *, recovering: bool = False
+) -> list[Reason]:
     """Return the failed checks of `node` that `other` passes; empty if `other` is worse in any check.
 
     With `recovering`, a check of `node` counts as failed until it has passed again.

@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Final, TypeVar
 
 from quorate.core.authority.authority_view import AuthorityView, Versioned
-from quorate.core.occupancy import Occupancy, share_of
+from quorate.core.occupancy import Occupancy, allocation_of
 from quorate.model import keys
 from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.backup.archive import BackupStatus
@@ -173,9 +173,9 @@ class ClusterView:
         """The groups and resources as configured, without clone instances."""
         self.instances: dict[str, dict[int, str]] = {}
         """For each cloned group: the ids of its instances that have an assignment, by node."""
-        self.copied: dict[str, GroupSpec] = {}
+        self.cloned_groups: dict[str, GroupSpec] = {}
         """The cloned groups, by lowercase name."""
-        self.needing: dict[str, GroupSpec] = {}
+        self.clone_dependents: dict[str, GroupSpec] = {}
         """The stored groups that need an instance of a cloned group on their node."""
         self.sets: dict[str, Versioned[GroupSetSpec]] = {}
         self.intents: dict[str, Versioned[GroupIntent]] = {}
@@ -220,16 +220,16 @@ class ClusterView:
         """The suspended nodes, and the other nodes that have no lease although their records say up."""
         self.silent_nodes: frozenset[int] = frozenset()
         """The other nodes that are recorded as up, but whose heartbeats are missing. No proof depends on them."""
-        self.stalled_services: tuple[int, ...] = ()
+        self.stalled_daemons: tuple[int, ...] = ()
         """The other nodes whose heartbeats say that their daemon has made no progress for a long time."""
         self.ending_nodes: frozenset[int] = frozenset()
         """The nodes that have lost their lease, and do not finish stopping their resources."""
-        self.damaged: dict[str, str] = {}
+        self.corrupt: dict[str, str] = {}
         self.readers: dict[str, str] = {}
         """For each group whose clients read from replicas: the name of the group with the replicas, in lower case."""
-        self.touched: set[str] = set()
+        self.dirty: set[str] = set()
         """The dirty set: groups that the coordinator must re-evaluate because something changed. It clears the set."""
-        self.touched_all = True
+        self.all_dirty = True
         self._revisions: dict[str, int] = {}
         self._complete_revision = 0
         """Stands in for the revisions of all deleted keys: a change up to this revision is a duplicate."""
@@ -244,7 +244,7 @@ class ClusterView:
         """The store position up to which this view is complete."""
         return self.authority.position
 
-    def reports_about(self, group: str) -> Iterator[tuple[int, GroupStatus]]:
+    def group_statuses(self, group: str) -> Iterator[tuple[int, GroupStatus]]:
         """Yield each node's status of a group, ordered by node number."""
         for node, known in sorted(self._statuses_of.get(group, {}).items()):
             if node in self.nodes:
@@ -260,20 +260,20 @@ class ClusterView:
         self.cluster_certificate = self.fault_domains = self.last_assigned = self.last_specified = None
         self._complete_revision = 0
         self.occupancy.clear()
-        self.touched_all = True
+        self.all_dirty = True
         self.authority.reset(position, kept)
         for item in kept:
-            self._adopt(item.key, item.value, item.mod_revision)
+            self._update_key(item.key, item.value, item.mod_revision)
 
     def apply(self, position: Position, changes: Iterable[Change]) -> None:
         """Apply watch events from the store."""
         kept = list(changes)
         self.authority.apply(position, kept)
         for change in kept:
-            self._adopt(change.key, change.value, change.mod_revision)
+            self._update_key(change.key, change.value, change.mod_revision)
             if change.value is None and self._revisions.get(change.key) == change.mod_revision:
                 del self._revisions[change.key]
-                self.damaged.pop(change.key, None)
+                self.corrupt.pop(change.key, None)
                 self._complete_revision = max(self._complete_revision, change.mod_revision - 1)
 
     def copy_with_writes(self, writes: Iterable[tuple[str, bytes | None]]) -> ClusterView:
@@ -290,25 +290,25 @@ class ClusterView:
             setattr(made, name, content)
         made.authority = self.authority.copy()
         made.occupancy = self.occupancy.copy()
-        made.execute(writes)
+        made.apply_writes(writes)
         return made
 
-    def execute(self, writes: Iterable[tuple[str, bytes | None]]) -> None:
+    def apply_writes(self, writes: Iterable[tuple[str, bytes | None]]) -> None:
         """Apply further writes to a view that `copy_with_writes` has returned."""
         for key, value in writes:
             revision = max(self.position.revision, self._revisions.get(key, 0)) + 1
-            self.authority.note(key, value, revision)
-            self._adopt(key, value, revision)
+            self.authority.update_key(key, value, revision)
+            self._update_key(key, value, revision)
 
-    def _adopt(self, key: str, value: bytes | None, revision: int) -> None:
+    def _update_key(self, key: str, value: bytes | None, revision: int) -> None:
         if revision <= self._revisions.get(key, self._complete_revision) or not key.startswith(keys.CACHED):
             return
         self._revisions[key] = revision
         try:
             self._store(_Record(key, value, revision))
-            self.damaged.pop(key, None)
+            self.corrupt.pop(key, None)
         except (Damaged, ValueError) as error:
-            self.damaged[key] = str(error)
+            self.corrupt[key] = str(error)
 
     def _store(self, record: _Record) -> None:
         first, slash, name = record.key.partition("/")
@@ -343,7 +343,7 @@ class ClusterView:
             case _:
                 pass
         if prefix in _TOUCH_ALL:
-            self.touched_all = True
+            self.all_dirty = True
 
     def _store_status(self, name: str, record: _Record) -> None:
         node, _, rest = name.partition("/")
@@ -351,7 +351,7 @@ class ClusterView:
             group = rest.removeprefix("group/")
             record.put(self.facts, (int(node), group), GroupStatus)
             _replace_entry(self._statuses_of, group, int(node), self.facts.get((int(node), group)))
-            self.touched.add(group)
+            self.dirty.add(group)
             if (known := self.assignments.get(group)) is not None and known.record.phase != "run":
                 self._count_group(group)
         elif rest.startswith("replica/"):
@@ -360,11 +360,11 @@ class ClusterView:
             self._touch_group_of(resource)
         elif rest.startswith("check/"):
             _replace_entry(self.check_reports, rest.removeprefix("check/"), int(node), record.read(CheckReport))
-            self.touched.update(group for group, known in self.groups.items() if known.record.needs_checks)
+            self.dirty.update(group for group, known in self.groups.items() if known.record.needs_checks)
         elif rest in _STATUS_TABLES:
             _STATUS_TABLES[rest](self, node, record)
             if rest in {"units", "servers", "types"}:
-                self.touched_all = True
+                self.all_dirty = True
 
     def _store_singleton(self, record: _Record) -> None:
         match record.key:
@@ -400,7 +400,7 @@ class ClusterView:
             _replace_entry(self.instances, stored_id(group), at, None if record.value is None else group)
             self._derive_instance(group)
         self._count_group(group)
-        self.touched.add(group)
+        self.dirty.add(group)
 
     def _store_node(self, node: int, record: _Record) -> None:
         record.put(self.nodes, node, NodeSpec)
@@ -411,18 +411,18 @@ class ClusterView:
 
     def _store_group(self, group: str, known: Versioned[GroupSpec] | None) -> None:
         if (previous := self.stored_groups.get(group)) is not None and previous.record.is_cloned:
-            self.copied = {name: spec for name, spec in self.copied.items() if spec.id != group}
-            self.touched.update(self.needing)
-        self.needing.pop(group, None)
+            self.cloned_groups = {name: spec for name, spec in self.cloned_groups.items() if spec.id != group}
+            self.dirty.update(self.clone_dependents)
+        self.clone_dependents.pop(group, None)
         if known is None:
             self.groups.pop(group, None)
             self.stored_groups.pop(group, None)
         else:
             self.groups[group] = self.stored_groups[group] = known
             if known.record.is_cloned:
-                self.copied[known.record.name.casefold()] = known.record
+                self.cloned_groups[known.record.name.casefold()] = known.record
             if known.record.needs_copy_of:
-                self.needing[group] = known.record
+                self.clone_dependents[group] = known.record
         source = known.record.reads_from.casefold() if known is not None else ""
         if source != self.readers.get(group, ""):
             others = {reader: name for reader, name in self.readers.items() if reader != group}
@@ -432,7 +432,7 @@ class ClusterView:
     def _group_changed(self, group: str) -> None:
         self._derive_instances(group)
         self._count_group(group)
-        self.touched.add(group)
+        self.dirty.add(group)
 
     def _derive_instances(self, group: str) -> None:
         for instance in self.instances.get(group, {}).values():
@@ -460,11 +460,11 @@ class ClusterView:
                 made = members[instance_id(spec.id, node)] = instance_resource(spec, node)
                 self.resources[made.id] = Versioned(made, self.resources[spec.id].revision)
         self._count_group(instance)
-        self.touched.add(instance)
+        self.dirty.add(instance)
 
     def _touch_group_of(self, resource: str) -> None:
         if (known := self.resources.get(resource)) is not None:
-            self.touched.add(known.record.group)
+            self.dirty.add(known.record.group)
 
     def _count_group(self, group: str) -> None:
         """Update the group's entry in `occupancy`, which placement uses."""
@@ -473,7 +473,7 @@ class ClusterView:
             self.occupancy.put(group, None)
             return
         group_status = self.group_status(assignment.record)
-        self.occupancy.put(group, share_of(spec.record, self.intent(group), assignment.record, group_status))
+        self.occupancy.put(group, allocation_of(spec.record, self.intent(group), assignment.record, group_status))
 
     def _count_votes(self) -> None:
         """Update which nodes vote.
@@ -485,7 +485,7 @@ class ClusterView:
         votes[QUORUM_VOTER] = (quorum.votes, quorum.vote_pending)
         self.authority.voters = frozenset(voter for voter, (has, _) in votes.items() if has)
         self.authority.pending_voters = frozenset(voter for voter, (_, pending) in votes.items() if pending)
-        self.authority.one_may_suffice = quorum.kind in LIGHT_KINDS
+        self.authority.has_light_witness = quorum.kind in LIGHT_KINDS
 
     def _store_resource(self, resource: str, record: _Record) -> None:
         previous = self.resources.pop(resource, None)
@@ -493,21 +493,21 @@ class ClusterView:
             del self.stored_resources[resource]
             _replace_entry(self.resources_of, previous.record.group, resource, None)
             self._name_counts[previous.record.name.casefold()] -= 1
-            self.touched.add(previous.record.group)
+            self.dirty.add(previous.record.group)
             self._derive_instances(previous.record.group)
         if (known := record.read(ResourceSpec)) is not None:
             spec = known.record
             self.resources[resource] = self.stored_resources[resource] = known
             _replace_entry(self.resources_of, spec.group, resource, spec)
             self._name_counts[spec.name.casefold()] = self._name_counts.get(spec.name.casefold(), 0) + 1
-            self.touched.add(spec.group)
+            self.dirty.add(spec.group)
             self._derive_instances(spec.group)
 
     # ---------------------------------------------------------------- queries
 
-    def damaged_revision(self, key: str) -> int | None:
+    def corrupt_revision(self, key: str) -> int | None:
         """Return the revision of a corrupt record; None if the record is not corrupt."""
-        return self._revisions[key] if key in self.damaged else None
+        return self._revisions[key] if key in self.corrupt else None
 
     @property
     def quorum_spec(self) -> QuorumSpec:
@@ -529,8 +529,8 @@ class ClusterView:
 
     def _current_status(self, table: dict[int, Versioned[F]], node: int) -> F | None:
         """Return a node's status; None if the node is not up, or has not reported in its current incarnation."""
-        known, member = table.get(node), self.authority.up().get(node)
-        if known is None or member is None or known.record.incarnation != member.record.incarnation:
+        known, find_resource = table.get(node), self.authority.up().get(node)
+        if known is None or find_resource is None or known.record.incarnation != find_resource.record.incarnation:
             return None
         return known.record
 
@@ -612,18 +612,20 @@ class ClusterView:
         names = {self.groups[group].record.name.casefold() for group in groups if group in self.groups}
         return {reader for reader, source in self.readers.items() if source in names}
 
-    def followers_of(self, groups: Collection[str]) -> set[str]:
+    def groups_affected_by(self, groups: Collection[str]) -> set[str]:
         """Return the groups that may have to move, or change their instances, because one of `groups` has changed."""
-        stored = {stored_id(group) for group in groups} if self.instances or self.copied else set()
-        names = {name for name, spec in self.copied.items() if spec.id in stored}
-        stored |= {own for own, spec in self.needing.items() if names & {n.casefold() for n in spec.needs_copy_of}}
+        stored = {stored_id(group) for group in groups} if self.instances or self.cloned_groups else set()
+        names = {name for name, spec in self.cloned_groups.items() if spec.id in stored}
+        stored |= {
+            own for own, spec in self.clone_dependents.items() if names & {n.casefold() for n in spec.needs_copy_of}
+        }
         specs = (self.groups[group].record for group in groups if group in self.groups)
         classes = {name.casefold() for spec in specs for name in spec.affinity_class_names}
         bound = (known.record for known in self.groups.values() if known.record.affinity_enforced) if classes else ()
         companions = {spec.id for spec in bound if not classes.isdisjoint(map(str.casefold, spec.affinity_class_names))}
         return companions | self.readers_of(groups) | stored
 
-    def running_as(self, group: str) -> list[str]:
+    def assigned_ids(self, group: str) -> list[str]:
         """Return the ids under which a group has assignments: its own, or those of its instances, ordered by node."""
         instances = [instance for _, instance in sorted(self.instances.get(group, {}).items())]
         return [group, *instances] if group in self.assignments else instances
@@ -633,7 +635,7 @@ class ClusterView:
         spec, node = self.groups[stored_id(group)].record, instance_node(group)
         return f"{spec.name}{AT}{self.nodes[node].record.name if node in self.nodes else node}" if node else spec.name
 
-    def member(self, group: str, name: str) -> ResourceSpec | None:
+    def find_resource(self, group: str, name: str) -> ResourceSpec | None:
         """Return the resource with this name (case-insensitive) in the group with this id."""
         folded = name.casefold()
         return next((one for one in self.resources_of.get(group, {}).values() if one.name.casefold() == folded), None)

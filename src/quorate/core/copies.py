@@ -13,7 +13,7 @@ InstanceHealth = Literal["works", "starts", "failed", "absent"]
 is stopping, or has withdrawn because a check of its node has failed."""
 
 
-def health_of(view: ClusterView, instance: str) -> InstanceHealth:
+def instance_health(view: ClusterView, instance: str) -> InstanceHealth:
     """Return the health of a clone instance, from its node's status."""
     known, intent = view.assignments.get(instance), view.intent(instance)
     if known is None or not view.owner_is_up(known.record):
@@ -42,7 +42,7 @@ def health_of(view: ClusterView, instance: str) -> InstanceHealth:
 def working_nodes(view: ClusterView, group: str) -> list[int]:
     """Return the nodes on which an instance of the cloned group works."""
     return sorted(
-        node for node, instance in view.instances.get(group, {}).items() if health_of(view, instance) == "works"
+        node for node, instance in view.instances.get(group, {}).items() if instance_health(view, instance) == "works"
     )
 
 
@@ -56,11 +56,11 @@ def instance_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason 
 
 
 def _obstacle(view: ClusterView, name: str, node: int) -> Reason | None:
-    needed = view.copied.get(name.casefold())
+    needed = view.cloned_groups.get(name.casefold())
     intent = view.intent(needed.id) if needed is not None else None
     if needed is None or intent is None or not wants_online(intent) or node in intent.stopped_on:
         return Reason(code="copy_stopped", node=node, subject=name)
-    health = health_of(view, instance_id(needed.id, node))
+    health = instance_health(view, instance_id(needed.id, node))
     code = "copy_starts" if health == "starts" else "copy_failed" if health == "failed" else "copy_absent"
     return None if health == "works" else Reason(code=code, node=node, subject=needed.name)
 
@@ -81,7 +81,7 @@ def serving_nodes(view: ClusterView, group: GroupSpec) -> frozenset[int]:
 def _is_coming(view: ClusterView, why: Reason | None) -> bool:
     if why is None or why.code != "copy_absent":
         return why is not None and why.code == "copy_starts"
-    needed = view.copied[why.subject.casefold()]
+    needed = view.cloned_groups[why.subject.casefold()]
     known = view.assignments.get(instance_id(needed.id, why.node))
     return needed.copies >= len(view.nodes) and (known is None or not view.owner_is_up(known.record))
 
@@ -90,7 +90,7 @@ def groups_that_need(view: ClusterView, instance: str) -> list[str]:
     """Return the names of the groups that need this instance, and may still run on its node."""
     name, node = view.groups[stored_id(instance)].record.name.casefold(), instance_node(instance)
     found = []
-    for spec in view.needing.values():
+    for spec in view.clone_dependents.values():
         own = instance_id(spec.id, node) if spec.is_cloned else spec.id
         known = view.assignments.get(own)
         if known is None or known.record.owner != node or name not in map(str.casefold, spec.needs_copy_of):

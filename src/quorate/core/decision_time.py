@@ -10,7 +10,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue, MutableState
 
-CLOCK_DIFFERENCE_S: Final = 3.0
+MAX_CLOCK_SKEW_S: Final = 3.0
 """The tolerated clock skew between two nodes when their reported times are compared, in seconds."""
 FUTURE_TIMES_KEPT: Final = 10_000
 
@@ -24,7 +24,7 @@ class FutureTimes(MutableState):
 
     _met_s: dict[float, float] = {}
 
-    def as_past(self, at_s: float, wall_s: float) -> float:
+    def clamp_to_past(self, at_s: float, wall_s: float) -> float:
         """Return the time from which a wait after the recorded time `at_s` counts. It is never after `wall_s`."""
         if at_s <= wall_s and at_s not in self._met_s:
             return at_s
@@ -53,6 +53,6 @@ class DecisionTime(LocalValue):
     when: Callable[[float], str] = _no_time_text
     """Formats a wall-clock time as the end of a sentence, such as " at 22:07". Empty if the time is unknown."""
 
-    def as_past(self, at_s: float) -> float:
+    def clamp_to_past(self, at_s: float) -> float:
         """Return when a wait after the recorded time `at_s` begins: at `at_s`, unless that was in the future."""
-        return self.future_times.as_past(at_s, self.wall_s) if self.future_times is not None else at_s
+        return self.future_times.clamp_to_past(at_s, self.wall_s) if self.future_times is not None else at_s

@@ -10,9 +10,9 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import CLOCK_DIFFERENCE_S, DecisionTime
-from quorate.core.fencing.targets import levels_of
-from quorate.core.forecast.losses import loss_of
+from quorate.core.decision_time import MAX_CLOCK_SKEW_S, DecisionTime
+from quorate.core.fencing.targets import fence_levels
+from quorate.core.forecast.losses import predict_loss
 from quorate.core.forecast.simulate import predict
 from quorate.core.incidents.interruptions import EndedInterruption, interruption_cause
 from quorate.core.membership.quarantine import is_near_quarantine
@@ -48,12 +48,12 @@ def drill_violations(view: ClusterView, drill: Drill, decision_time: DecisionTim
     for node in sorted(view.nodes):
         if (why := _not_ready(view, node, decision_time.wall_s)) is not None:
             found.append(error("drill_node_not_ready", where=f"node.{node_name(view, node)}", why=why))
-    idle = groups_that_do_not_work(view, decision_time.wall_s)
+    idle = interrupted_groups(view, decision_time.wall_s)
     if idle:
         found.append(error("drill_group_not_online", where="drill", groups=", ".join(idle)))
     if found:
         return found  # a forecast for such a cluster would say nothing about the drill
-    loss, name = loss_of(view, {drill.node}, decision_time), node_name(view, drill.node)
+    loss, name = predict_loss(view, {drill.node}, decision_time), node_name(view, drill.node)
     left = [view.groups[one.group].record.name for one in loss.prediction.unserved if not one.before]
     left += [view.groups[group].record.name for group in loss.missing_proof]
     if not loss.keeps_majority:
@@ -78,7 +78,7 @@ def drill_violations(view: ClusterView, drill: Drill, decision_time: DecisionTim
 
 def _staying_groups(view: ClusterView, drill: Drill, decision_time: DecisionTime) -> list[Problem]:
     """Return a problem for each group that would not leave a drained node, although it would leave a failed one."""
-    intent = drained(view.node_intent(drill.node), drill, decision_time.wall_s)
+    intent = drain_intent(view.node_intent(drill.node), drill, decision_time.wall_s)
     changed = view.copy_with_writes([(f"{keys.INTENT_NODE}{drill.node}", encode(intent))])
     return [
         error(
@@ -109,7 +109,7 @@ def _node_failure_violations(view: ClusterView, drill: Drill, name: str, wall_s:
     found = []
     if is_near_quarantine(view, drill.node, wall_s):
         found.append(error("drill_after_failures", where="drill", node=name))
-    if levels_of(view, drill.node):  # the others would suspect the node, and fence it immediately
+    if fence_levels(view, drill.node):  # the others would suspect the node, and fence it immediately
         found.append(error("drill_fences_node", where="drill", node=name))
     if drill.kind == "kill" and not software_of(view, drill.node).can_restart:
         found.append(error("node_cannot_restart", where="drill", node=name))
@@ -123,7 +123,7 @@ def _node_failure_violations(view: ClusterView, drill: Drill, name: str, wall_s:
     return found
 
 
-def groups_that_do_not_work(view: ClusterView, wall_s: float) -> list[str]:
+def interrupted_groups(view: ClusterView, wall_s: float) -> list[str]:
     """Return the names of the groups that should be online, but are interrupted."""
     causes = (
         (known.record.name, interruption_cause(view, group, wall_s)) for group, known in view.stored_groups.items()
@@ -147,12 +147,12 @@ def drill_outcome(
     for node in sorted(view.nodes.keys() - {drill.node}):
         if (why := _not_ready(view, node, wall_s, drill.node)) is not None:
             return DrillOutcome("interrupted", f"the cluster was not safe any more: {why}")
-    idle, has_happened = groups_that_do_not_work(view, wall_s), _has_happened(view, drill, ended)
+    idle, has_happened = interrupted_groups(view, wall_s), _has_happened(view, drill, ended)
     if has_happened and not idle:
         return DrillOutcome("succeeded")
     if drill.kind == "crash" and not idle and wall_s - drill.began_s >= CRASH_TIMEOUT_S:
         return DrillOutcome("failed", "the resource has not failed; perhaps it has no process of its own")
-    if -CLOCK_DIFFERENCE_S <= wall_s - drill.began_s < DRILL_TIMEOUT_S:
+    if -MAX_CLOCK_SKEW_S <= wall_s - drill.began_s < DRILL_TIMEOUT_S:
         return None
     if idle:
         return DrillOutcome("failed", f"these groups did not work again in time: {', '.join(idle)}")
@@ -178,7 +178,7 @@ def _during(drill: Drill, ended: Iterable[EndedInterruption]) -> list[EndedInter
     return [
         one
         for one in ended
-        if one.interruption.since_s >= drill.began_s - CLOCK_DIFFERENCE_S
+        if one.interruption.since_s >= drill.began_s - MAX_CLOCK_SKEW_S
         and one.until_s > drill.began_s
         and one.interruption.cause not in NOT_COUNTED
     ]
@@ -203,12 +203,12 @@ def with_result(
     )
 
 
-def drained(intent: NodeIntent, drill: Drill, wall_s: float) -> NodeIntent:
+def drain_intent(intent: NodeIntent, drill: Drill, wall_s: float) -> NodeIntent:
     """Return the intent with which a drill drains its node."""
     return replace(intent, paused=True, drain=drill.id, drain_target=0, requested_at_s=wall_s, failback_after_drain="")
 
 
-def resumed(intent: NodeIntent, drill: Drill) -> NodeIntent | None:
+def resume_intent(intent: NodeIntent, drill: Drill) -> NodeIntent | None:
     """Return the intent that resumes the node; None if this drill did not drain it."""
     return replace(intent, paused=False, drain="", drain_target=0) if intent.drain == drill.id else None
 

@@ -41,7 +41,7 @@ def fault_domains(view: ClusterView, *, without: int = 0) -> dict[str, FaultDoma
     return found
 
 
-def containing(domains: Domains, name: str) -> tuple[FaultDomain, ...]:
+def domain_path(domains: Domains, name: str) -> tuple[FaultDomain, ...]:
     """Return the fault domain with this name and its ancestors, the outermost first."""
     found: list[FaultDomain] = []
     while (one := domains.get(name.casefold())) is not None and len(found) < len(KINDS):

@@ -18,21 +18,23 @@ MIN_AGE_S: Final = 600.0
 DAY_S: Final = 86_400.0
 
 
-class Entry(LocalValue):
+class HistoryRef(LocalValue):
     """One history record: its id and the store revision at which it was written."""
 
     id: str
     revision: int
 
 
-def records_to_delete(entries: Iterable[Entry], now_s: float, *, keep_days: int, keep_number: int) -> tuple[Entry, ...]:
+def records_to_delete(
+    entries: Iterable[HistoryRef], now_s: float, *, keep_days: int, keep_number: int
+) -> tuple[HistoryRef, ...]:
     """Return the oldest history records that are too old or too many.
 
     The history records that stay are always newer than the returned records.
     """
     ordered = sorted(entries, key=lambda entry: entry.revision)
     surplus = len(ordered) - keep_number
-    found = list[Entry]()
+    found = list[HistoryRef]()
     for rank, entry in enumerate(ordered):
         born = change_id_time_s(entry.id)
         age_s = now_s - born if born is not None else None

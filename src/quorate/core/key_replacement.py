@@ -28,7 +28,7 @@ def next_state(change: KeyChange, key_progress: Mapping[int, KeyStatus], up: Col
         return replace(change, step=KEY_STEPS[KEY_STEPS.index(change.step) + 1], node_in_turn=None)
     if change.node_in_turn in behind:
         return None
-    lost = change.node_in_turn is not None and change.step == "accept" and not holders(change, key_progress, up)
+    lost = change.node_in_turn is not None and change.step == "accept" and not key_holders(change, key_progress, up)
     return replace(change, node_in_turn=behind[0], number=change.number + lost)
 
 
@@ -40,7 +40,7 @@ def participants(view: ClusterView) -> frozenset[int]:
     )
 
 
-def holders(change: KeyChange, key_progress: Mapping[int, KeyStatus], up: Collection[int]) -> tuple[int, ...]:
+def key_holders(change: KeyChange, key_progress: Mapping[int, KeyStatus], up: Collection[int]) -> tuple[int, ...]:
     """Return the nodes that are up and already have the new keys."""
     nodes = (node for node in up if node != QUORUM_VOTER and node in key_progress)
     return tuple(sorted(node for node in nodes if key_progress[node].number >= change.number))
@@ -55,8 +55,8 @@ def missed_step(change: KeyChange, progress: KeyStatus) -> bool:
     return change.step == "done" and not progress.has_taken(replace(change, step="refuse"))
 
 
-def keys_to_take(
-    held: NodeKeys, responses: Mapping[int, NodeKeys], others: int, *, works: bool = False
+def keys_to_adopt(
+    held: NodeKeys, responses: Mapping[int, NodeKeys], others: int, *, store_works: bool = False
 ) -> NodeKeys | None:
     """Return the newer keys that a node should adopt from other nodes; None if it needs none.
 
@@ -65,23 +65,23 @@ def keys_to_take(
 
     A node that responded may have been evicted. So if the newer keys are incompatible with each other, more than half
     of the other nodes must agree. The same is required if the store works with the current keys (`works`). Otherwise
-    raise `KeysContradict`.
+    raise `ConflictingKeys`.
     """
-    newer = {node: one for node, one in responses.items() if age(one) > age(held)}
+    newer = {node: one for node, one in responses.items() if key_generation(one) > key_generation(held)}
     if all(_accept_each_other(held, one) for one in newer.values()):
         return None  # the node can still reach the others with the keys that it has
     sides = [[node for node, other in newer.items() if _accept_each_other(one, other)] for one in newer.values()]
     largest = max(sides, key=len)
-    if (works or len(largest) < len(newer)) and 2 * len(largest) <= others:
-        raise KeysContradict
-    return max((newer[node] for node in largest), key=age)
+    if (store_works or len(largest) < len(newer)) and 2 * len(largest) <= others:
+        raise ConflictingKeys
+    return max((newer[node] for node in largest), key=key_generation)
 
 
-class KeysContradict(Exception):
+class ConflictingKeys(Exception):
     """Raised if a node cannot tell which of several new keys are those of its cluster."""
 
 
-def age(held: NodeKeys) -> tuple[int, int]:
+def key_generation(held: NodeKeys) -> tuple[int, int]:
     """Return a sort key that is larger for newer keys."""
     return held.key_progress.number, KEY_STEPS.index(held.key_progress.step)
 

@@ -7,8 +7,8 @@ from typing import Final
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import find_maintenance
-from quorate.core.group_run.resource_maintenance import maintained
-from quorate.core.unit_control import need_of_stop
+from quorate.core.group_run.resource_maintenance import resources_in_maintenance
+from quorate.core.unit_control import why_stop_is_needed
 from quorate.model.resources.agents import is_agent
 from quorate.model.resources.copies import instance_id, stored_id
 from quorate.model.resources.workload import ResourceSpec, should_be_online
@@ -25,7 +25,7 @@ def disk_resources(view: ClusterView) -> frozenset[str]:
     return frozenset(
         own
         for own, known in view.stored_resources.items()
-        if known.record.type in DISK_TYPES or known.record.type in DISK_AGENTS or need_of_stop(view, known.record)
+        if known.record.type in DISK_TYPES or known.record.type in DISK_AGENTS or why_stop_is_needed(view, known.record)
     )
 
 
@@ -38,7 +38,7 @@ def may_use_disk(view: ClusterView, group: str) -> bool:
     return not disk_resources(view) <= agents
 
 
-def resources_to_search(view: ClusterView, node: int, noted: Sequence[str], wall_s: float) -> dict[str, bool]:
+def resources_to_probe(view: ClusterView, node: int, noted: Sequence[str], wall_s: float) -> dict[str, bool]:
     """Return the agent resources that should not run on the node, each with True if the node may stop it.
 
     `noted` are the resources that the node has started and never stopped, including deleted ones. Only these may be
@@ -55,7 +55,7 @@ def resources_to_search(view: ClusterView, node: int, noted: Sequence[str], wall
     return found
 
 
-def found_elsewhere(view: ClusterView) -> list[tuple[ResourceSpec, int, str]]:
+def misplaced_resources(view: ClusterView) -> list[tuple[ResourceSpec, int, str]]:
     """Return each resource that was found on a node where it should not run, with that node and its message."""
     return [
         (view.resources[resource].record, node, message)
@@ -76,4 +76,4 @@ def _belongs_on(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
 def is_in_maintenance(view: ClusterView, spec: ResourceSpec, node: int, wall_s: float) -> bool:
     """Return True if a maintenance covers the resource on this node."""
     covered = find_maintenance(view, spec.group, node, wall_s) is not None
-    return covered or spec.id in maintained(view, spec.group, wall_s)
+    return covered or spec.id in resources_in_maintenance(view, spec.group, wall_s)

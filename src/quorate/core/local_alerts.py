@@ -6,7 +6,7 @@ import shlex
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final
 
-from quorate.core.alerts import GONE_S, MAX_TRIES, Phase, is_due, passes_filters
+from quorate.core.alerts import MAX_TRIES, RESOLVE_AFTER_S, Phase, is_due, passes_filters
 from quorate.core.authority.messages import Heard, Report
 from quorate.core.cluster_view import ClusterView
 from quorate.model.alerts import CANNOT_REPORT, Alert, AlertReceiver, Delivery
@@ -19,7 +19,7 @@ HOLD_S: Final = 30.0
 """How long the problem must last. An election or a short network outage is over by then."""
 START_HOLD_S: Final = 120.0
 """How long a node sends no alert after its sentinel has started, because the other nodes may still be booting."""
-SENDERS: Final = 2
+MAX_SENDERS: Final = 2
 """How many of the nodes that hear each other send the alert, besides the coordinator."""
 MAX_NAMES: Final = 8
 
@@ -38,7 +38,7 @@ class LocalAlerts(Value, frozen=True, kw_only=True):
         """True if an alert is firing and not resolved."""
         return bool(self.alerts) and not self.alerts[-1].ended_s
 
-    def in_trouble(self, now_s: float, new_alert: Callable[[float], Alert], *, may_send: bool) -> LocalAlerts:
+    def on_problem(self, now_s: float, new_alert: Callable[[float], Alert], *, may_send: bool) -> LocalAlerts:
         """Return the next state while the problem lasts. `new_alert` gets its age in seconds, and returns a new alert."""
         since_s = now_s if self.trouble_since_s is None else min(self.trouble_since_s, now_s)
         begins = may_send and not self.is_open and now_s - since_s >= HOLD_S
@@ -46,22 +46,27 @@ class LocalAlerts(Value, frozen=True, kw_only=True):
             trouble_since_s=since_s, alerts=(*self.alerts, new_alert(now_s - since_s)) if begins else self.alerts
         )
 
-    def healthy(self, now_s: float, wall_s: float) -> LocalAlerts:
+    def on_healthy(self, now_s: float, wall_s: float) -> LocalAlerts:
         """Return the next state while there is no problem."""
         if not self.is_open:
             return LocalAlerts(alerts=self.alerts)
         since_s = now_s if self.healthy_since_s is None else min(self.healthy_since_s, now_s)
-        if now_s - since_s < GONE_S:
+        if now_s - since_s < RESOLVE_AFTER_S:
             return LocalAlerts(healthy_since_s=since_s, alerts=self.alerts)
         return LocalAlerts(alerts=(*self.alerts[:-1], replace(self.alerts[-1], ended_s=wall_s - (now_s - since_s))))
 
     def next_message(self, receiver: AlertReceiver, wall_s: float, *, may_send: bool) -> tuple[Alert, Phase] | None:
         """Return the notification that is due for the receiver, or None. It gets "ended" only after "began"."""
         for alert in self.alerts if _wants(receiver) else ():
-            told = alert.deliveries.get(receiver.name.casefold(), Delivery())
-            if alert.ended_s and _awaits_end(told) and is_due(told, "ended", wall_s):
+            delivery = alert.deliveries.get(receiver.name.casefold(), Delivery())
+            if alert.ended_s and _awaits_end(delivery) and is_due(delivery, "ended", wall_s):
                 return alert, "ended"
-            if not alert.ended_s and may_send and self.trouble_since_s is not None and is_due(told, "began", wall_s):
+            if (
+                not alert.ended_s
+                and may_send
+                and self.trouble_since_s is not None
+                and is_due(delivery, "began", wall_s)
+            ):
                 return alert, "began"
         return None
 
@@ -80,14 +85,14 @@ def _wants(receiver: AlertReceiver) -> bool:
     return passes_filters(receiver, CANNOT_REPORT, "error")  # `since_s` does not count: the clock can be wrong
 
 
-def _awaits_end(told: Delivery) -> bool:
-    return told.began and not told.ended and told.tries < MAX_TRIES
+def _awaits_end(delivery: Delivery) -> bool:
+    return delivery.began and not delivery.ended and delivery.tries < MAX_TRIES
 
 
-def is_sender(node: int, heard: Iterable[Heard], stalled_services: Collection[int]) -> bool:
+def is_sender(node: int, heard: Iterable[Heard], stalled_daemons: Collection[int]) -> bool:
     """Return False if enough nodes with lower numbers can send the alert."""
     lower = {one.peer.node for one in heard if one.peer.node < node and not one.silent}
-    return len(lower.difference(stalled_services)) < SENDERS
+    return len(lower.difference(stalled_daemons)) < MAX_SENDERS
 
 
 def has_coordinator(report: Report | None) -> bool:
@@ -95,7 +100,7 @@ def has_coordinator(report: Report | None) -> bool:
     return report is not None and (report.acting or any(one.acting and not one.silent for one in report.heard))
 
 
-def own_side(view: ClusterView, others: Collection[NodeSpec], report: Report, now_s: float) -> list[str]:
+def describe_local_state(view: ClusterView, others: Collection[NodeSpec], report: Report, now_s: float) -> list[str]:
     """Describe what a node knows for certain: which of the `others` it hears, and whether its groups may run."""
     heard = {one.peer.node for one in report.heard if not one.silent}
     silent = sorted(spec.name for spec in others if spec.node not in heard)
@@ -115,7 +120,7 @@ def _some(names: Sequence[str]) -> str:
     return listed([*names[:MAX_NAMES], f"{len(names) - MAX_NAMES} more"] if names[MAX_NAMES:] else names)
 
 
-def filter_problems(view: ClusterView) -> list[Problem]:
+def receiver_filter_problems(view: ClusterView) -> list[Problem]:
     """Return a warning if there are receivers, but none of them would learn of a failure or a loss of quorum."""
     receivers = [known.record for _, known in sorted(view.alert_receivers.items())]
     if receivers and all(one.alive_every_s for one in receivers):

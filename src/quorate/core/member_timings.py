@@ -6,7 +6,7 @@ etcd reads its timings only at startup. So the members restart one at a time, an
 
 from __future__ import annotations
 
-from quorate.core.authority.step_context import times_of
+from quorate.core.authority.step_context import lease_times_of
 from quorate.core.authority.timings import PROFILES
 from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import timings_of
@@ -18,7 +18,7 @@ def wanted_election_ms(view: ClusterView) -> int:
     return round(1000 * PROFILES[view.cluster_spec.profile].store_election_s)
 
 
-def is_changing(view: ClusterView) -> bool:
+def is_profile_changing(view: ClusterView) -> bool:
     """Return True if the profile was changed, and the members may still need the longer lease."""
     return view.cluster_spec.settled_profile not in {"", view.cluster_spec.profile}
 
@@ -28,7 +28,7 @@ def outdated_members(view: ClusterView) -> list[int]:
     return [node for node, found_ms in _elections_ms(view).items() if found_ms not in {0, wanted_election_ms(view)}]
 
 
-def can_spare(view: ClusterView, node: int) -> bool:
+def has_majority_without(view: ClusterView, node: int) -> bool:
     """Return True if the working etcd members have a majority without the member of this node."""
     failing = {
         one for one in view.authority.up() if (status := view.store_member_status(one)) is not None and status.fails
@@ -40,18 +40,18 @@ def can_spare(view: ClusterView, node: int) -> bool:
 
 def must_restart(view: ClusterView, node: int) -> bool:
     """Return True if it is the turn of this node's member to restart."""
-    all_known = not is_changing(view) or all(_elections_ms(view).values())
-    return outdated_members(view)[:1] == [node] and all_known and _have_lease(view) and can_spare(view, node)
+    all_known = not is_profile_changing(view) or all(_elections_ms(view).values())
+    return outdated_members(view)[:1] == [node] and all_known and _have_lease(view) and has_majority_without(view, node)
 
 
-def is_settled(view: ClusterView) -> bool:
+def is_profile_settled(view: ClusterView) -> bool:
     """Return True if no etcd member needs a longer lease than the new profile's, and no node has a shorter one."""
     return _have_lease(view) and all(0 < found <= wanted_election_ms(view) for found in _elections_ms(view).values())
 
 
 def _have_lease(view: ClusterView) -> bool:
     wanted = timings_of(view.cluster_spec).lease_times
-    return all(times_of(known.record, wanted).covers(wanted) for known in view.authority.up().values())
+    return all(lease_times_of(known.record, wanted).covers(wanted) for known in view.authority.up().values())
 
 
 def _elections_ms(view: ClusterView) -> dict[int, int]:

@@ -23,19 +23,19 @@ from quorate.model.resources.workload import (
     wants_online,
 )
 
-APART, TOGETHER, SPREAD = "apart", "together", "spread"
+ANTI_AFFINITY, AFFINITY, SPREAD = "apart", "together", "spread"
 """The kinds of class that are counted: anti-affinity, affinity and spread."""
-STRICT: Final[dict[SeparationLevel, str]] = {
+ENFORCED_ANTI_AFFINITY: Final[dict[SeparationLevel, str]] = {
     "node": "strict_node",
     "fault_domain": "strict_fault_domain",
     "site": "strict_site",
 }
 """For each separation level: the kind of class for enforced anti-affinity. It excludes all other groups of the class
 from that location, whatever their own settings."""
-_WHILE_IT_RUNS = frozenset({APART, *STRICT.values()})
+_WHILE_IT_RUNS = frozenset({ANTI_AFFINITY, *ENFORCED_ANTI_AFFINITY.values()})
 
 
-class Load(MutableState):
+class NodeLoad(MutableState):
     """Counts what one node hosts: groups, used capacity, and classes."""
 
     hosts: set[str] = set()
@@ -47,9 +47,9 @@ class Load(MutableState):
     classes: Counter[tuple[str, str]] = field(default_factory=Counter)
     """How many groups on this node have each class, by kind and name of the class."""
 
-    def copy(self) -> Load:
+    def copy(self) -> NodeLoad:
         """Return a copy of this load that may be changed."""
-        return Load(set(self.hosts), set(self.leaving), dict(self.used), Counter(self.classes))
+        return NodeLoad(set(self.hosts), set(self.leaving), dict(self.used), Counter(self.classes))
 
     @property
     def groups(self) -> int:
@@ -57,7 +57,7 @@ class Load(MutableState):
         return len(self.hosts)
 
 
-class Share(LocalValue):
+class Allocation(LocalValue):
     """One group's contribution to the load of its node."""
 
     node: int
@@ -66,12 +66,12 @@ class Share(LocalValue):
     leaving: int = 0
     """The node that the group is leaving and on which a part of it may still run; 0 if the group is not moving."""
 
-    def on(self, node: int) -> bool:
+    def is_on(self, node: int) -> bool:
         """Return True if the group uses capacity on `node`."""
         return node in (self.node, self.leaving)
 
 
-NOTHING = Load()
+NO_LOAD = NodeLoad()
 
 
 class Occupancy:
@@ -83,10 +83,10 @@ class Occupancy:
         `base` must not change while the copy is used.
         """
         self._base = base
-        self._loads: dict[int, Load] = dict(base.nodes()) if base is not None else {}
+        self._loads: dict[int, NodeLoad] = dict(base.nodes()) if base is not None else {}
         self._own: set[int] = set()
         """Nodes whose load was already copied from the base, so that it may be changed."""
-        self._shares: dict[str, Share | None] = {}
+        self._shares: dict[str, Allocation | None] = {}
 
     def clear(self) -> None:
         """Remove all groups from the counts."""
@@ -94,17 +94,17 @@ class Occupancy:
         self._own.clear()
         self._shares.clear()
 
-    def load(self, node: int) -> Load:
+    def load(self, node: int) -> NodeLoad:
         """Return what a node hosts. The caller must not change the result."""
-        return self._loads.get(node, NOTHING)
+        return self._loads.get(node, NO_LOAD)
 
-    def share(self, group: str) -> Share | None:
+    def allocation(self, group: str) -> Allocation | None:
         """Return on which node a group counts and what it uses there; None if it counts on no node."""
         if self._base is None or group in self._shares:
             return self._shares.get(group)
-        return self._base.share(group)
+        return self._base.allocation(group)
 
-    def nodes(self) -> ItemsView[int, Load]:
+    def nodes(self) -> ItemsView[int, NodeLoad]:
         """Return the loads of all nodes that host groups or have hosted groups before."""
         return self._loads.items()
 
@@ -116,50 +116,50 @@ class Occupancy:
         made._shares = dict(self._shares)
         return made
 
-    def on(self, node: int) -> list[str]:
+    def groups_on(self, node: int) -> list[str]:
         """Return the groups that count on a node, sorted by id."""
         return sorted(self.load(node).hosts)
 
-    def leaving(self, node: int) -> list[str]:
+    def groups_leaving(self, node: int) -> list[str]:
         """Return the groups that are moving away from a node, sorted by id."""
         return sorted(self.load(node).leaving)
 
-    def put(self, group: str, share: Share | None) -> None:
-        """Count the group as `share` says from now on. If `share` is None, the group counts on no node."""
-        previous = self.share(group)
-        if previous == share:
+    def put(self, group: str, allocation: Allocation | None) -> None:
+        """Count the group as `allocation` says from now on. If `allocation` is None, the group counts on no node."""
+        previous = self.allocation(group)
+        if previous == allocation:
             return
         if previous is not None:
             self._add(group, previous, -1)
-        if share is not None:
-            self._add(group, share, 1)
-        if share is None and self._base is None:
+        if allocation is not None:
+            self._add(group, allocation, 1)
+        if allocation is None and self._base is None:
             self._shares.pop(group, None)
         else:
-            self._shares[group] = share
+            self._shares[group] = allocation
 
-    def _add(self, group: str, share: Share, sign: int) -> None:
-        load = self._changing(share.node)
+    def _add(self, group: str, allocation: Allocation, sign: int) -> None:
+        load = self._changing(allocation.node)
         _note(load.hosts, group, sign)
-        for name, amount in share.demand.items():
+        for name, amount in allocation.demand.items():
             load.used[name] = load.used.get(name, 0) + sign * amount
-        for entry in share.classes:
+        for entry in allocation.classes:
             load.classes[entry] += sign
-        if not share.leaving:
+        if not allocation.leaving:
             return
-        load = self._changing(share.leaving)
+        load = self._changing(allocation.leaving)
         _note(load.leaving, group, sign)
-        for name, amount in share.demand.items():
+        for name, amount in allocation.demand.items():
             load.used[name] = load.used.get(name, 0) + sign * amount
-        for entry in share.classes:
+        for entry in allocation.classes:
             if entry[0] in _WHILE_IT_RUNS:
                 load.classes[entry] += sign
 
-    def _changing(self, node: int) -> Load:
+    def _changing(self, node: int) -> NodeLoad:
         """Return the node's load for a change, as a copy if the load still belongs to the base."""
         load = self._loads.get(node)
         if load is None or node not in self._own:
-            load = self._loads[node] = load.copy() if load is not None else Load()
+            load = self._loads[node] = load.copy() if load is not None else NodeLoad()
             self._own.add(node)
         return load
 
@@ -171,9 +171,9 @@ def _note(groups: set[str], group: str, sign: int) -> None:
         groups.discard(group)
 
 
-def share_of(
+def allocation_of(
     spec: GroupSpec, intent: GroupIntent, assignment: Assignment | None, status: GroupStatus | None
-) -> Share | None:
+) -> Allocation | None:
     """Return on which node a group counts and what it uses there.
 
     Return None if the group should be offline, or if it is on hold and has stopped.
@@ -184,18 +184,21 @@ def share_of(
         return None
     on_its_way = assignment.phase == "stop" and assignment.to not in (0, assignment.owner)
     leaving = assignment.owner if on_its_way and not (status is not None and status.stopped) else 0
-    return share_on(spec, assignment.to or assignment.owner, leaving)
+    return allocation_on(spec, assignment.to or assignment.owner, leaving)
 
 
-def share_on(spec: GroupSpec, node: int, leaving: int = 0) -> Share:
+def allocation_on(spec: GroupSpec, node: int, leaving: int = 0) -> Allocation:
     """Return what the group uses on its node, and on the node that it leaves."""
     if not (spec.anti_affinity_class_names or spec.affinity_class_names or spec.spread_class_names):
-        return Share(node, spec.demand, (), leaving)
+        return Allocation(node, spec.demand, (), leaving)
     kinds = (
-        (APART, spec.anti_affinity_class_names),
-        (TOGETHER, spec.affinity_class_names),
+        (ANTI_AFFINITY, spec.anti_affinity_class_names),
+        (AFFINITY, spec.affinity_class_names),
         (SPREAD, spec.spread_class_names),
-        (STRICT[spec.separation_level], spec.anti_affinity_class_names if spec.anti_affinity_enforced else ()),
+        (
+            ENFORCED_ANTI_AFFINITY[spec.separation_level],
+            spec.anti_affinity_class_names if spec.anti_affinity_enforced else (),
+        ),
     )
     classes = tuple((kind, name.casefold()) for kind, names in kinds for name in names)
-    return Share(node, spec.demand, classes, leaving)
+    return Allocation(node, spec.demand, classes, leaving)

@@ -17,11 +17,11 @@ class ProgramLocks:
     def __init__(self) -> None:
         self._held: dict[str, dict[str, set[str]]] = {}
 
-    def reported(self, host: str, locks: Mapping[str, Iterable[str]]) -> None:
+    def restore(self, host: str, locks: Mapping[str, Iterable[str]]) -> None:
         """Record the locks of all resources of a host. The host reports them at the beginning of a connection."""
         self._held[host] = {resource: set(names) for resource, names in locks.items()}
 
-    def take(self, host: str, resource: str, name: str, group: Iterable[str]) -> str:
+    def acquire(self, host: str, resource: str, name: str, group: Iterable[str]) -> str:
         """Try to acquire a lock for a resource. Return the resource that holds the lock now.
 
         `group` contains all resources of the group.

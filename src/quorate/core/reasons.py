@@ -34,7 +34,7 @@ _PAST: Final = {
 """The verbs of the reasons that assignments keep, in the past tense."""
 
 
-def sentence(reason: Reason, name_of: NameOf, *, past: bool = False) -> str:
+def reason_sentence(reason: Reason, name_of: NameOf, *, past: bool = False) -> str:
     """Format a reason as text, without a capital letter and a final period."""
     message = REASONS.get(reason.code)
     if message is None:
@@ -92,9 +92,9 @@ def node_title(view: ClusterView, node: int) -> str:
 
 def format_reason(view: ClusterView, reason: Reason) -> str:
     """Format a reason as text, with the node names from `view`."""
-    return sentence(reason, lambda node: node_name(view, node))
+    return reason_sentence(reason, lambda node: node_name(view, node))
 
 
-def in_past(view: ClusterView, reason: Reason) -> str:
+def format_past_reason(view: ClusterView, reason: Reason) -> str:
     """Format the reason for an earlier decision in the past tense, because it may no longer be true."""
-    return sentence(reason, lambda node: node_name(view, node), past=True)
+    return reason_sentence(reason, lambda node: node_name(view, node), past=True)

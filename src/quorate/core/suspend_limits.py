@@ -11,7 +11,7 @@ from quorate.core.network.outdated_records import nodes_without_lease, silent_no
 from quorate.core.placement.replicas import has_replica
 
 
-def obstacle(view: ClusterView, group: str) -> str:
+def suspend_obstacle(view: ClusterView, group: str) -> str:
     """Return why a group must be killed when its node's lease expires; empty if it can be suspended."""
     if not view.groups[group].record.suspend_limit_s:
         return "suspend_limit_s is 0"
@@ -21,7 +21,7 @@ def obstacle(view: ClusterView, group: str) -> str:
     return next((f"the type of resource {spec.name} does not allow it" for spec in refusing), "")
 
 
-def note_suspended(view: ClusterView, node: int, report: Report) -> None:
+def update_suspended(view: ClusterView, node: int, report: Report) -> None:
     """Record in the view which nodes and groups are suspended, as far as the sentinel of `node` knows."""
     others = frozenset(one.peer.node for one in report.heard if one.suspended and not one.silent)
     groups = set(report.suspended or ())
@@ -29,7 +29,7 @@ def note_suspended(view: ClusterView, node: int, report: Report) -> None:
         groups = {group for group, known in view.assignments.items() if known.record.owner == node} & groups
     if others:
         owned = (group for group, known in view.assignments.items() if known.record.owner in others)
-        groups.update(group for group in owned if group in view.groups and not obstacle(view, group))
+        groups.update(group for group in owned if group in view.groups and not suspend_obstacle(view, group))
     view.suspended_nodes = others if report.suspended is None else others | {node}
     view.lapsed_nodes = view.suspended_nodes | nodes_without_lease(view, node, report)
     view.silent_nodes = silent_nodes(view, node, report)
@@ -37,7 +37,7 @@ def note_suspended(view: ClusterView, node: int, report: Report) -> None:
     view.suspended_groups = frozenset(groups)
 
 
-class OwnLimits:
+class SuspendLimitTracker:
     """Tracks the suspend limits of the groups that may run on one node: those it owns or has a replica of."""
 
     def __init__(self, node: int, view: ClusterView) -> None:
@@ -45,17 +45,17 @@ class OwnLimits:
         self._limits: dict[str, GroupLimit] = {}
         self._incarnation: str | None = None
 
-    def changes(self, touched: Iterable[str], incarnation: str) -> tuple[SuspendLimits, ...]:
+    def update(self, touched: Iterable[str], incarnation: str) -> tuple[SuspendLimits, ...]:
         """Return the message for the sentinel if a change of the `touched` groups needs one."""
-        is_news, self._incarnation = incarnation != self._incarnation, incarnation
-        for group in {*self._view.groups, *self._limits} if is_news else touched:
+        has_changed, self._incarnation = incarnation != self._incarnation, incarnation
+        for group in {*self._view.groups, *self._limits} if has_changed else touched:
             limit = self._limit_of(group, incarnation)
             if limit != self._limits.pop(group, None):
-                is_news = True
+                has_changed = True
             if limit is not None:
                 self._limits[group] = limit
-        is_news = self._forget_deleted() or is_news
-        return (SuspendLimits(tuple(sorted(self._limits.values()))),) if is_news else ()
+        has_changed = self._forget_deleted() or has_changed
+        return (SuspendLimits(tuple(sorted(self._limits.values()))),) if has_changed else ()
 
     def _forget_deleted(self) -> bool:
         deleted = self._limits.keys() - self._view.groups.keys()
@@ -73,4 +73,6 @@ class OwnLimits:
             one.is_replicated and has_replica(view, one, self._node) for one in members.values()
         ):
             return None
-        return GroupLimit(group, 0.0 if obstacle(view, group) else known.record.suspend_limit_s, tuple(sorted(members)))
+        return GroupLimit(
+            group, 0.0 if suspend_obstacle(view, group) else known.record.suspend_limit_s, tuple(sorted(members))
+        )

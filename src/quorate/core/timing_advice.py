@@ -6,10 +6,10 @@ import math
 from itertools import combinations
 from typing import Final
 
-from quorate.core.authority.heartbeat_intervals import REACHES, Reach, reach_of
-from quorate.core.authority.timings import LONGEST_LEASE_S, PROFILES, Timings
+from quorate.core.authority.heartbeat_intervals import LOCALITIES, Locality, locality_of
+from quorate.core.authority.timings import MAX_LEASE_S, PROFILES, Timings
 from quorate.core.cluster_view import ClusterView
-from quorate.core.network.discovery import locations_of, networks_without_heartbeats, settings_of
+from quorate.core.network.discovery import heartbeat_settings_of, locations_of, networks_without_heartbeats
 from quorate.core.quorum.votes import has_majority
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
@@ -22,21 +22,21 @@ from quorate.schema.objects import LeaseChoice
 
 MEMBER_START_S: Final = 1.5
 """The time that a takeover allows for the start of another etcd member, in seconds."""
-RESERVE: Final = 1.5
+SAFETY_FACTOR: Final = 1.5
 """The recommended lease, as a multiple of the longest pause."""
 DISK_LEASE_MS: Final = 12_000
 """With this lease, a group that cannot be suspended survives a network outage of 10 s."""
 DISK_TYPES: Final = frozenset({"file_system", "replicated_disk", "lvm_volume_group", "virtual_machine"})
 
 
-def pairs_by_distance(view: ClusterView) -> dict[Reach, tuple[tuple[int, int], ...]]:
+def pairs_by_distance(view: ClusterView) -> dict[Locality, tuple[tuple[int, int], ...]]:
     """Return the pairs of nodes for each distance: same subnet, no common subnet, or different sites."""
     locations = locations_of(
         (known.record for _, known in sorted(view.nodes.items())), networks_without_heartbeats(view)
     )
-    found: dict[Reach, list[tuple[int, int]]] = {distance: [] for distance in REACHES}
+    found: dict[Locality, list[tuple[int, int]]] = {distance: [] for distance in LOCALITIES}
     for one, other in combinations(sorted(locations), 2):
-        found[reach_of(locations[one], locations[other])].append((one, other))
+        found[locality_of(locations[one], locations[other])].append((one, other))
     return {distance: tuple(pairs) for distance, pairs in found.items()}
 
 
@@ -45,12 +45,14 @@ def slowest_timings(view: ClusterView, cluster: ClusterSpec) -> Timings:
 
     The heartbeat interval is that of the two nodes which send heartbeats to each other least often.
     """
-    settings = settings_of(cluster)
+    settings = heartbeat_settings_of(cluster)
     heartbeat_intervals = [
         settings.timings(distance).pace for distance, pairs in pairs_by_distance(view).items() if pairs
     ]
     base = settings.timings()
-    return base.at(heartbeat_intervals[0].calmest(*heartbeat_intervals[1:])) if heartbeat_intervals else base
+    return (
+        base.with_heartbeat(heartbeat_intervals[0].slowest(*heartbeat_intervals[1:])) if heartbeat_intervals else base
+    )
 
 
 def takeover_bound_s(view: ClusterView, timings: Timings) -> float:
@@ -79,10 +81,10 @@ def lease_advice(view: ClusterView, timings: Timings, wall_s: float) -> list[Pro
     for node in sorted(view.lapses.keys() & view.nodes.keys()):
         for pause in view.lapses[node].record.pauses:
             length_s = pause.length_ms / 1000
-            needs_longer_lease = timings.lease_s - timings.heartbeat_s < length_s <= LONGEST_LEASE_S / RESERVE
+            needs_longer_lease = timings.lease_s - timings.heartbeat_s < length_s <= MAX_LEASE_S / SAFETY_FACTOR
             if needs_longer_lease and pause.at_s > wall_s - PAUSES_KEPT_S:
                 too_long.setdefault((node, pause.kind), []).append(length_s)
-    lease_s = math.ceil(RESERVE * max(map(max, too_long.values()), default=0.0))
+    lease_s = math.ceil(SAFETY_FACTOR * max(map(max, too_long.values()), default=0.0))
     return [
         warning(
             "lease_too_short_for_pauses",

@@ -26,22 +26,22 @@ def missing_unit(view: ClusterView, node: int, units: Iterable[str]) -> Reason |
     return Reason(code="unit_missing", node=node, subject=unit)
 
 
-def need_of_stop(view: ClusterView, spec: ResourceSpec) -> str:
+def why_stop_is_needed(view: ClusterView, spec: ResourceSpec) -> str:
     """Return why killing the processes of a resource's unit is not enough, as any node reports it; empty if it is."""
     unit = unit_of(spec.type)
     reports = view.units.values() if unit else ()
     return next((why for known in reports if (why := known.record.needs_stop.get(unit))), "")
 
 
-def uncontrolled_unit(view: ClusterView, now: Assignment, units: Iterable[str]) -> Reason | None:
+def uncontrolled_unit(view: ClusterView, assignment: Assignment, units: Iterable[str]) -> Reason | None:
     """Return a reason with the first unit that might still run outside the cluster on a node that is up.
 
     Return None if the owner may start all units. On the owner itself, a unit may still run: its resource host then
     handles it as `already_running_action` says. The unit of a clone instance may run on every other node.
     """
-    owner = now.owner
+    owner = assignment.owner
     for unit in units:
-        for node in [owner] if instance_node(now.group) else sorted(view.authority.up()):
+        for node in [owner] if instance_node(assignment.group) else sorted(view.authority.up()):
             state = unit_state(view, node, unit)
             if node == owner and state == "missing":
                 return Reason(code="unit_missing", node=node, subject=unit)

@@ -50,7 +50,7 @@ def _reporting(view: ClusterView, resource: str) -> set[int]:
     return {n for n, known in view.servers.items() if resource in known.record.running and n in view.authority.up()}
 
 
-def machine_action(
+def vm_action(
     view: ClusterView, resource: str, node: int, *, may_stop: bool, lease: LeaseState, is_guarded: bool
 ) -> Action:
     """Return what a node does with a virtual machine that runs there. libvirt starts all, including the cluster's.
@@ -74,7 +74,7 @@ def machine_action(
     return "own" if state == "online" else "undecided"
 
 
-def running_servers(view: ClusterView, resource: str) -> list[Problem]:
+def unmanaged_server_errors(view: ClusterView, resource: str) -> list[Problem]:
     """Return an error for each node on which the server of a resource runs outside the cluster."""
     found = list[Problem]()
     for node in sorted(_reporting(view, resource)):

@@ -139,7 +139,7 @@ class NodeContext:
 
     def leads(self) -> bool:
         """Return True if this node acts as coordinator."""
-        return self.report is not None and self.membership.leads(self.view.authority, self.report)
+        return self.report is not None and self.membership.is_coordinator(self.view.authority, self.report)
 
     def is_up(self) -> bool:
         """Return True if the store lists this incarnation of the node as up."""

@@ -374,9 +374,9 @@ async def test_restore_repairs_damaged_records(world: NodeInMemory, prefix: str,
     if restarted and prefix != keys.SPEC_CLUSTER:  # without this record, a node has no data that it could restore
         snapshot = await world.store.read(prefixes=[""])
         world.view.reset(snapshot.position, snapshot.items)
-    assert key in world.view.damaged
+    assert key in world.view.corrupt
     await put_back(world, archive, force=True)
-    assert world.view.damaged == {}
+    assert world.view.corrupt == {}
     assert await configuration(world) == before
 
 

@@ -14,9 +14,9 @@ from in_memory.node_in_memory import NodeInMemory, cluster_spec, node_spec
 from quorate.control.cluster.heartbeat_settings import timing_problems
 from quorate.control.cluster.properties import change_cluster
 from quorate.control.queries.status import cluster_status
-from quorate.core.authority.heartbeat_intervals import REACHES, Reach
-from quorate.core.authority.timings import PROFILES, Pace
-from quorate.core.network.discovery import heartbeat_intervals_of, settings_of, timings_of
+from quorate.core.authority.heartbeat_intervals import LOCALITIES, Locality
+from quorate.core.authority.timings import PROFILES, HeartbeatTiming
+from quorate.core.network.discovery import heartbeat_intervals_of, heartbeat_settings_of, timings_of
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import ClusterSpec
@@ -59,10 +59,10 @@ async def test_heartbeat_timings_that_would_stop_healthy_resources_are_refused(w
 
 @pytest.mark.parametrize("reach", ["cross_subnet", "cross_site"])
 async def test_heartbeat_rules_are_the_same_between_subnets_and_between_sites(
-    world: NodeInMemory, reach: Reach
+    world: NodeInMemory, reach: Locality
 ) -> None:
     made = await change(world, **{f"{reach}_delay_ms": 90, f"{reach}_threshold": 6})
-    assert settings_of(made).timings(reach).pace == Pace(0.09, 0.54)
+    assert heartbeat_settings_of(made).timings(reach).pace == HeartbeatTiming(0.09, 0.54)
     assert timings_of(made) == PROFILES["fast"], "within a subnet nothing has changed"
     found = await refused(world, **{f"{reach}_delay_ms": 91})
     assert "delay of at most 90 ms, and delay x threshold below 550 ms" in found["timings_impossible"]
@@ -80,7 +80,7 @@ async def test_settings_for_subnets_and_sites_apply_only_between_distant_nodes(
     places = {1: ("", "a"), 2: ("", "a"), 3: ("", "b"), 4: ("north", "a"), 5: ("north", "b")}
     nodes = [replace(node_spec(n), site=site, addresses={at: f"10.0.0.{n}"}) for n, (site, at) in places.items()]
     paces = heartbeat_intervals_of(made, 1, nodes, ())
-    near, subnet, site = PROFILES["fast"].pace, Pace(0.06, 0.24), Pace(0.08, 0.4)
+    near, subnet, site = PROFILES["fast"].pace, HeartbeatTiming(0.06, 0.24), HeartbeatTiming(0.08, 0.4)
     assert [paces.of(node) for node in (2, 3, 4, 5)] == [near, subnet, site, site]
 
 
@@ -93,7 +93,9 @@ def around_the_limits(profile: str) -> st.SearchStrategy[ClusterSpec]:
     """Return settings of which about half are accepted. The others are a little too slow."""
     max_ms = {"fast": 90, "default": 220, "wide": 900}[profile]
     delay, threshold = st.sampled_from((0, 20, max_ms // 2, max_ms, max_ms + 1)), st.sampled_from((0, 3, 5, 6, 7))
-    values = {f"{reach}_delay_ms": delay for reach in REACHES} | {f"{reach}_threshold": threshold for reach in REACHES}
+    values = {f"{reach}_delay_ms": delay for reach in LOCALITIES} | {
+        f"{reach}_threshold": threshold for reach in LOCALITIES
+    }
     return st.fixed_dictionaries(values).map(
         lambda made: replace(cluster_spec(), **dict[str, Any](made, profile=profile))
     )
@@ -102,8 +104,8 @@ def around_the_limits(profile: str) -> st.SearchStrategy[ClusterSpec]:
 @given(st.sampled_from(sorted(PROFILES)).flatmap(around_the_limits))
 def test_accepted_heartbeat_settings_always_detect_silence_before_the_lease_ends(spec: ClusterSpec) -> None:
     assume(not timing_problems(spec))
-    for reach in REACHES:
-        timings, profile = settings_of(spec).timings(reach), PROFILES[spec.profile]
+    for reach in LOCALITIES:
+        timings, profile = heartbeat_settings_of(spec).timings(reach), PROFILES[spec.profile]
         assert (timings.lease_s, timings.ending_s) == (profile.lease_s, profile.ending_s)
         assert timings.lease_s + 1e-9 >= 4 * timings.store_election_s + timings.heartbeat_s + 0.1
         assert 2 * timings.heartbeat_s <= timings.suspicion_s < timings.lease_s

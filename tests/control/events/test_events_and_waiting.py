@@ -17,7 +17,7 @@ from quorate.control.execution.wait import wait_for
 from quorate.control.groups import group as groups
 from quorate.control.groups.move import move_group
 from quorate.control.nodes import pause_drain_stop as nodes
-from quorate.core.membership.quarantine import threshold
+from quorate.core.membership.quarantine import quarantine_threshold
 from quorate.model import keys
 from quorate.model.base import Value, replace
 from quorate.model.fencing import FenceDevice
@@ -103,7 +103,7 @@ async def test_group_sets_fence_devices_and_quorum_settings_are_told(world: Node
 @pytest.mark.parametrize("whole", [False, True])
 async def test_quarantine_is_told_also_after_the_replica_was_read_again(world: NodeInMemory, whole: bool) -> None:
     """`whole`: nobody knows which keys changed, as after a gap in what the database tells."""
-    view, limit = world.view, threshold(world.view)
+    view, limit = world.view, quarantine_threshold(world.view)
     descriptions = EventDetector()
     descriptions.describe(view, None)
     for failures, expected in (

@@ -21,7 +21,7 @@ from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.queries.objects import show_group, show_node, show_resource
 from quorate.control.queries.status import cluster_status
 from quorate.core.cluster_view import ClusterView
-from quorate.core.placement.choose import place
+from quorate.core.placement.choose import rank_nodes
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
@@ -107,7 +107,7 @@ async def test_group_cannot_move_to_a_node_that_is_no_possible_owner_of_its_reso
 
     def candidates() -> list[int]:
         group = world.view.groups[world.group_id("web")].record
-        return [one.node for one in place(world.view, group, "move", owner=1).candidates]
+        return [one.node for one in rank_nodes(world.view, group, "move", owner=1).candidates]
 
     assert candidates() == [1, 2, 3]
     request = ResourceChange(possible_owners=("node1", "node3"))

@@ -266,7 +266,7 @@ async def test_copy_of_a_resource_has_the_same_settings_but_is_offline(world: No
     await world.report_desired_states("web")
     done = await run(world, copy(world, "a", name="a2", properties={"command_line": "/bin/sleep 8"}))
     assert [problem.code for problem in done.warnings] == ["checkpoint_shared"]
-    first, second = (world.view.member(world.group_id("web"), name) for name in ("a", "a2"))
+    first, second = (world.view.find_resource(world.group_id("web"), name) for name in ("a", "a2"))
     assert first is not None
     assert second is not None
     (point,) = second.checkpoints

@@ -11,7 +11,7 @@ from in_memory.node_in_memory import NodeInMemory
 
 from quorate.control.groups.resource_definition import change_resource, spec_problems
 from quorate.control.nodes.pause_drain_stop import rename_node
-from quorate.core.placement.replicas import policy_of
+from quorate.core.placement.replicas import durability_policy_of
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.changes import NewName
@@ -75,4 +75,4 @@ async def test_node_that_is_renamed_keeps_its_place_in_the_properties(world: Nod
     database = await DatabaseGroup(world).start(never_primary_nodes=["Node3"], asynchronous_nodes=["node2"])
     await run(world, lambda view, context: rename_node(view, "node3", NewName(name="far"), context))
     assert (database.spec.never_primary_nodes, database.spec.asynchronous_nodes) == (("far",), ("node2",))
-    assert policy_of(world.view, database.spec).never_primary == {3}
+    assert durability_policy_of(world.view, database.spec).never_primary == {3}

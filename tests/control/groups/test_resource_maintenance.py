@@ -18,7 +18,7 @@ from quorate.control.history.past_changes import list_history
 from quorate.control.queries.explain import explain_resource_view
 from quorate.control.queries.objects import show_group, show_resource
 from quorate.control.queries.status import cluster_status
-from quorate.core.group_run.resource_maintenance import maintained
+from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.model import keys
 from quorate.model.resources.workload import GroupStatus, ResourceFlags, ResourceStatus
 from quorate.schema.groups import MaintenanceRequest
@@ -49,7 +49,7 @@ async def report_maintenance(world: NodeInMemory) -> None:
     """Report every resource as online, as an owner does after it has told its resource hosts about the maintenance."""
     group = world.group_id("web")
     assignment, intent = world.view.assignments[group].record, world.view.intents[group]
-    maintenance_records = maintained(world.view, group, world.wall_time_s())
+    maintenance_records = resources_in_maintenance(world.view, group, world.wall_time_s())
     statuses = {
         resource: ResourceStatus(state="online", flags=ResourceFlags(maintained=resource in maintenance_records))
         for resource in world.view.resources_of[group]
@@ -129,7 +129,7 @@ async def test_resource_maintenance_ends_after_a_failover_restart_offline_or_tim
         case _:
             world.now_s += 61
     assert warned(world) == []
-    assert not maintained(world.view, world.group_id("web"), world.wall_time_s())
+    assert not resources_in_maintenance(world.view, world.group_id("web"), world.wall_time_s())
     await report_maintenance(world)
     assert "resource_maintenance_ended" in [event.kind for event in world.recent_events(10)]
     if "group" not in what:

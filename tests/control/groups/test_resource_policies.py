@@ -91,7 +91,7 @@ class Owner:
 
     def hears(self, state: channel.State) -> None:
         """Process what a resource host reports."""
-        self.run.reported(state.resource_id, state.state.value, state.detail, flags_of(state))
+        self.run.record_state(state.resource_id, state.state.value, state.detail, flags_of(state))
 
     async def decides(self) -> list[str]:
         """Let a few seconds pass, and report each decision. Return the commands for the host."""

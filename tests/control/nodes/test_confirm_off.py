@@ -97,7 +97,7 @@ async def test_new_suspicion_of_a_node_does_not_count_as_confirmed_off(world: No
     def suspect_again(context: StepContext) -> None:
         suspicions, silent = Suspicions(), Peer(3, "3.a")
         suspicions.start(silent, context)
-        suspicions.note_order(1, context)
+        suspicions.record_order(1, context)
         suspicions.advance(context, frozenset({silent}), takeover=False)
 
     await suspect(world)

@@ -13,7 +13,7 @@ from quorate.control.nodes.pause_drain_stop import resume_node
 from quorate.control.nodes.upgrade_node import until_node_upgraded, upgrade_node
 from quorate.control.queries.status import cluster_status
 from quorate.core.cluster_view import ClusterView
-from quorate.core.membership.upgrade_order import next_upgrade, open_upgrade
+from quorate.core.membership.upgrade_order import next_upgrade, pending_upgrade
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
@@ -26,7 +26,7 @@ async def ask(world: NodeInMemory, name: str) -> None:
 
 
 async def report(world: NodeInMemory, node: int, problem: str = "") -> None:
-    done = Software(upgrade=open_upgrade(world.view, node), upgrade_problem=problem)
+    done = Software(upgrade=pending_upgrade(world.view, node), upgrade_problem=problem)
     await world.put((keys.status(node, "software"), done))
 
 

@@ -16,7 +16,7 @@ from quorate.control.nodes.quarantine import clear_quarantine
 from quorate.control.queries.explain import explain_node_view
 from quorate.control.queries.objects import list_groups, list_resources, show_node
 from quorate.control.queries.status import cluster_status
-from quorate.core.membership.quarantine import quarantine, threshold
+from quorate.core.membership.quarantine import quarantine_of, quarantine_threshold
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import JoinRequest, MemberRecord, NodeFailures
@@ -79,7 +79,7 @@ async def test_status_names_a_damaged_record_until_the_record_can_be_read(tmp_pa
 
 async def test_list_and_explanation_give_a_node_in_quarantine_the_same_state(tmp_path: Path) -> None:
     async with faces_world(tmp_path) as world:
-        failures = (world.wall_time_s(),) * threshold(world.view)
+        failures = (world.wall_time_s(),) * quarantine_threshold(world.view)
         record = MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over")
         await world.put(
             (keys.member(3), record),
@@ -98,12 +98,12 @@ async def test_list_and_explanation_give_a_node_in_quarantine_the_same_state(tmp
 @pytest.mark.conformance("ND-20")
 async def test_clear_quarantine_ends_the_quarantine_of_a_node_at_once(tmp_path: Path) -> None:
     async with faces_world(tmp_path) as world:
-        failures = NodeFailures(last_counted="3.a", failures=(world.now_s,) * threshold(world.view))
+        failures = NodeFailures(last_counted="3.a", failures=(world.now_s,) * quarantine_threshold(world.view))
         record = MemberRecord(node=3, state="down", incarnation="3.a", proof="lease_over")
         await world.put((keys.member(3), record), (f"{keys.NODE_FAILURES}3", failures))
-        assert quarantine(world.view, 3, world.now_s) is not None
+        assert quarantine_of(world.view, 3, world.now_s) is not None
         await run(world, lambda v, o: clear_quarantine(v, "node3", o))
-        assert quarantine(world.view, 3, world.now_s) is None
+        assert quarantine_of(world.view, 3, world.now_s) is None
 
 
 async def test_node_shows_since_when_it_is_in_its_state(tmp_path: Path) -> None:

@@ -43,7 +43,7 @@ def cluster(
         made.member(node, up=node != joins)
     if joins:
         made.put(keys.join(joins), JoinRequest(node=joins, incarnation=f"{joins}.b", boot_id="b"))
-    made.view.blocked_pairs = BlockedPairTimers().look(made.view, 0.0, timeout_s=0.0)
+    made.view.blocked_pairs = BlockedPairTimers().update(made.view, 0.0, timeout_s=0.0)
     assert not any(one.code.startswith("heartbeats_blocked") for one in path_problems(made.view, is_outdated=True))
     return made
 
@@ -115,15 +115,15 @@ def test_status_reports_two_machines_that_claim_to_be_the_same_node() -> None:
 def test_silence_between_nodes_is_reported_only_if_it_lasts() -> None:
     """A node that has just started or failed is not heard either. The status once reported a closed port then."""
     silence, made = BlockedPairTimers(), cluster("2 1 -", joins=3)
-    made.view.blocked_pairs = silence.look(made.view, 10.0, timeout_s=3.0)
+    made.view.blocked_pairs = silence.update(made.view, 10.0, timeout_s=3.0)
     assert joining_problem(made.view, 3) is None
-    made.view.blocked_pairs = silence.look(made.view, 12.9, timeout_s=3.0)
+    made.view.blocked_pairs = silence.update(made.view, 12.9, timeout_s=3.0)
     assert joining_problem(made.view, 3) is None
-    made.view.blocked_pairs = silence.look(made.view, 13.0, timeout_s=3.0)
+    made.view.blocked_pairs = silence.update(made.view, 13.0, timeout_s=3.0)
     assert joining_problem(made.view, 3) is not None
     made.member(3, incarnation_id="b")
     made.put(keys.status(3, "paths"), PathsStatus(node=3, incarnation="3.b", heard={"net": (1, 2)}))
-    made.view.blocked_pairs = silence.look(made.view, 14.0, timeout_s=3.0)
+    made.view.blocked_pairs = silence.update(made.view, 14.0, timeout_s=3.0)
     assert problem_texts(made) == [], "its present life has just begun"
 
 

@@ -18,7 +18,7 @@ from quorate.control.queries.quorum import check_voter_loss, show_quorum
 from quorate.control.queries.stale_data import store_outage_problem, store_outage_remedy
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.messages import Heard, Peer, Report
-from quorate.core.quorum.outlook import still_lost
+from quorate.core.quorum.outlook import forced_out_voters
 from quorate.core.quorum.votes import ForgetForcedQuorum, NodeVote, StoreMember, VoteState, next_vote_step
 from quorate.model import keys
 from quorate.model.base import replace
@@ -308,7 +308,9 @@ async def test_forced_quorum_ends_when_the_lost_nodes_are_evicted(tmp_path: Path
             up, known = world.view.authority.up(), world.view.nodes.values()
             votes = {n.record.node: NodeVote(bool(n.record.votes), False, 1, n.record.node in up) for n in known}
             members = (StoreMember(1, 1, learner=False),)
-            return next_vote_step(VoteState("node_majority", votes, members, forced_without=still_lost(world.view)))
+            return next_vote_step(
+                VoteState("node_majority", votes, members, forced_without=forced_out_voters(world.view))
+            )
 
         (reported,) = [problem for problem in cluster_status(world).problems if problem.code == "quorum_forced"]
         assert (

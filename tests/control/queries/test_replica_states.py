@@ -10,7 +10,7 @@ from quorate.control.queries.explain import decision_time_now
 from quorate.control.queries.forecast import forecast, preview_node_loss
 from quorate.control.queries.status import cluster_status
 from quorate.core.drills import drill_violations
-from quorate.core.explain.replicas import copying_nodes, describe_replicas
+from quorate.core.explain.replicas import catching_up_nodes, describe_replicas
 from quorate.model import keys
 from quorate.model.drills import Drill
 from quorate.model.membership import MemberRecord
@@ -62,7 +62,7 @@ async def test_replica_with_a_problem_is_stalled_only_if_the_primary_cannot_rely
     await database.reports(3, complete=False)
     await database.details(3, progress="42 % of 1 GiB")
     assert shown(world) == [("stalled", None, "it lacks a slot"), ("incomplete", None, "42 % of 1 GiB")]
-    assert copying_nodes(world.view, world.group_id("db")) == [3]
+    assert catching_up_nodes(world.view, world.group_id("db")) == [3]
 
 
 async def test_metrics_have_the_state_the_lag_and_the_pending_restart_of_each_replica(world: NodeInMemory) -> None:

@@ -37,7 +37,7 @@ class World:
 
     def write(self, key: str, record: CoordinatorRecord | MemberRecord) -> int:
         self.revision += 1
-        self.view.note(key, encode(record), self.revision)
+        self.view.update_key(key, encode(record), self.revision)
         return self.revision
 
     def member(self, node: int, *, up: bool, suspicion: SuspicionRecord | None = None, boot_id: str = "") -> int:
@@ -60,7 +60,7 @@ class World:
         context = StepContext(1, FAST, self.now, self.view, report, "1.b", self.busy)
         self.formation.step(context, BOOT)
         if self.confirms and self.formation.order_serial == 0:
-            self.formation.note_order(1, context)
+            self.formation.record_order(1, context)
             self.formation.step(context, BOOT)
         return [request for request in context.requests if isinstance(request, CommitRequest)]
 
@@ -82,7 +82,7 @@ def test_starting_node_suspects_nobody_until_its_sentinel_stops_acknowledging() 
     world = World()
     world.confirms = False
     assert world.step(10.0) == []
-    assert world.formation.acknowledges_nobody
+    assert world.formation.withholds_acks
 
 
 @pytest.mark.conformance("CF-01")

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quorate.core.authority.connectivity import OrderOut, Resign, largest_connected, mutual_pairs, remedy
+from quorate.core.authority.connectivity import Expel, Resign, choose_remedy, largest_connected, mutual_pairs
 
 Rows = Mapping[int, frozenset[int]]
 
@@ -62,7 +62,7 @@ def test_coordinator_resigns_or_expels_nodes_only_if_it_does_not_hear_all_nodes(
     nodes, leader, rows = matrix
     nodes = reached_by_heartbeats(nodes, leader, rows)
     hears_all = {node for node in nodes if all(hear_each_other(frozenset({node, other}), rows) for other in nodes)}
-    match remedy(leader, nodes, rows, {}):
+    match choose_remedy(leader, nodes, rows, {}):
         case None:
             assert leader in hears_all
         case Resign(to=to):
@@ -72,7 +72,7 @@ def test_coordinator_resigns_or_expels_nodes_only_if_it_does_not_hear_all_nodes(
             else:
                 assert leader not in best_by_trying_all(nodes, rows, leader)
                 assert to == min(best_by_trying_all(nodes, rows, leader))
-        case OrderOut(nodes=out):
+        case Expel(nodes=out):
             assert not hears_all
             assert nodes - set(out) == best_by_trying_all(nodes, rows, leader)
             assert leader not in out
@@ -82,14 +82,14 @@ def test_coordinator_resigns_or_expels_nodes_only_if_it_does_not_hear_all_nodes(
 def test_cut_is_solved_by_at_most_one_resignation_and_one_expulsion(matrix: tuple[frozenset[int], int, Rows]) -> None:
     nodes, leader, rows = matrix
     for _ in range(2):  # at most one resignation, then at most one expulsion
-        match remedy(leader, nodes, rows, {}):
+        match choose_remedy(leader, nodes, rows, {}):
             case None:
                 return
             case Resign(to=to):
                 leader = to
-            case OrderOut(nodes=out):
+            case Expel(nodes=out):
                 nodes -= set(out)
-    assert remedy(leader, nodes, rows, {}) is None
+    assert choose_remedy(leader, nodes, rows, {}) is None
 
 
 @given(matrices(), st.randoms(use_true_random=False))
@@ -99,20 +99,20 @@ def test_remedy_for_a_cut_does_not_depend_on_the_order_of_reports(
     nodes, leader, rows = matrix
     shuffled = list(rows.items())
     chance.shuffle(shuffled)  # type: ignore[attr-defined]
-    assert remedy(leader, nodes, dict(shuffled), {}) == remedy(leader, nodes, rows, {})
+    assert choose_remedy(leader, nodes, dict(shuffled), {}) == choose_remedy(leader, nodes, rows, {})
 
 
 def test_coordinator_resigns_to_the_only_node_that_hears_both_others() -> None:
     rows = {1: frozenset({3}), 2: frozenset({3}), 3: frozenset({1, 2})}
-    assert remedy(1, frozenset({1, 2, 3}), rows, {}) == Resign(3)
-    assert remedy(3, frozenset({1, 2, 3}), rows, {}) is None
+    assert choose_remedy(1, frozenset({1, 2, 3}), rows, {}) == Resign(3)
+    assert choose_remedy(3, frozenset({1, 2, 3}), rows, {}) is None
 
 
 def test_remedy_is_found_for_64_nodes_that_are_cut_in_pairs() -> None:
     nodes = frozenset(range(1, 65))
     partner = {node: node + 1 if node % 2 else node - 1 for node in nodes}
     rows = {node: nodes - {node, partner[node]} for node in nodes}
-    assert remedy(2, nodes, rows, {}) == OrderOut((1, *range(4, 65, 2)))
+    assert choose_remedy(2, nodes, rows, {}) == Expel((1, *range(4, 65, 2)))
 
 
 def row(*nodes: int) -> frozenset[int]:
@@ -122,29 +122,29 @@ def row(*nodes: int) -> frozenset[int]:
 @pytest.mark.parametrize("written", [{}, {2: row(), 3: row()}, {2: row(3)}, {2: row(1), 3: row(1)}])
 def test_coordinator_that_hears_nobody_stays_unless_the_others_hear_each_other(written: Rows) -> None:
     """Heartbeats are blocked everywhere, or no node has reported yet. A resignation or an expulsion would do harm."""
-    assert remedy(1, row(1, 2, 3), {1: row()}, written) is None
+    assert choose_remedy(1, row(1, 2, 3), {1: row()}, written) is None
 
 
 def test_coordinator_that_hears_nobody_resigns_to_a_node_that_hears_the_others() -> None:
-    assert remedy(1, row(1, 2, 3), {1: row()}, {2: row(3), 3: row(2)}) == Resign(2)
-    assert remedy(1, row(1, 2, 3, 4), {1: row()}, {2: row(3), 3: row(2, 4), 4: row(3)}) == Resign(3)
+    assert choose_remedy(1, row(1, 2, 3), {1: row()}, {2: row(3), 3: row(2)}) == Resign(2)
+    assert choose_remedy(1, row(1, 2, 3, 4), {1: row()}, {2: row(3), 3: row(2, 4), 4: row(3)}) == Resign(3)
 
 
 def test_coordinator_that_hears_one_of_four_nodes_expels_nobody() -> None:
-    assert remedy(1, row(1, 2, 3, 4, 5), {1: row(2), 2: row(1)}, {3: row(), 4: row(), 5: row()}) is None
+    assert choose_remedy(1, row(1, 2, 3, 4, 5), {1: row(2), 2: row(1)}, {3: row(), 4: row(), 5: row()}) is None
 
 
 def test_node_with_a_closed_heartbeat_port_is_not_expelled() -> None:
     """Administrators open blocked ports one after the other. No node may lose its groups because of that."""
-    assert remedy(1, row(1, 2, 3), {1: row(3), 3: row(1)}, {2: row()}) is None
-    assert remedy(1, row(1, 2, 3), {1: row(3), 2: row(), 3: row(1)}, {}) is None, "it is heard, and hears nobody"
+    assert choose_remedy(1, row(1, 2, 3), {1: row(3), 3: row(1)}, {2: row()}) is None
+    assert choose_remedy(1, row(1, 2, 3), {1: row(3), 2: row(), 3: row(1)}, {}) is None, "it is heard, and hears nobody"
 
 
 def test_nodes_behind_a_firewall_between_two_rooms_are_not_expelled() -> None:
     """They hear each other and none of the others, but all reach the database. With a cut network they could not."""
     rows = {1: row(2, 3), 2: row(1, 3), 3: row(1, 2)}
-    assert remedy(1, row(1, 2, 3, 4, 5), rows, {4: row(5), 5: row(4)}) is None
+    assert choose_remedy(1, row(1, 2, 3, 4, 5), rows, {4: row(5), 5: row(4)}) is None
 
 
 def test_two_nodes_that_do_not_hear_each_other_but_reach_the_database_both_stay() -> None:
-    assert remedy(1, row(1, 2), {1: row()}, {2: row(1)}) is None
+    assert choose_remedy(1, row(1, 2), {1: row()}, {2: row(1)}) is None

@@ -10,17 +10,17 @@ from in_memory.node_in_memory import cluster_spec
 
 from quorate.core.authority.heartbeat_intervals import (
     HeartbeatSettings,
+    Locality,
     NodeLocation,
-    Paces,
-    Reach,
-    between,
-    paces_of,
-    reach_of,
-    routed,
-    settings_of_mapping,
+    PeerTimings,
+    locality_of,
+    parse_heartbeat_settings,
+    peer_timings_of,
+    routed_peer_addresses,
+    transition_timings,
 )
-from quorate.core.authority.timings import FAST, Pace
-from quorate.core.network.discovery import heartbeat_intervals_of, settings_of
+from quorate.core.authority.timings import FAST, HeartbeatTiming
+from quorate.core.network.discovery import heartbeat_intervals_of, heartbeat_settings_of
 from quorate.model.base import decode, encode, replace
 from quorate.model.nodes import NodeSpec
 
@@ -44,9 +44,9 @@ ADDRESSES = st.dictionaries(st.sampled_from(("a", "b", "c", "d")), st.uuids().ma
     ],
 )
 def test_pair_of_nodes_is_classed_as_same_subnet_cross_subnet_or_cross_site(
-    one: NodeLocation, other: NodeLocation, reach: Reach
+    one: NodeLocation, other: NodeLocation, reach: Locality
 ) -> None:
-    assert reach_of(one, other) == reach
+    assert locality_of(one, other) == reach
 
 
 @given(PLACES, PLACES)
@@ -55,14 +55,14 @@ def test_both_nodes_of_a_pair_use_the_same_heartbeat_interval_and_threshold(
 ) -> None:
     settings = HeartbeatSettings("fast", {"cross_subnet": 80, "cross_site": 90}, {"cross_site": 5})
     places = {1: one, 2: other}
-    assert paces_of(settings, 1, places).of(2) == paces_of(settings, 2, places).of(1)
+    assert peer_timings_of(settings, 1, places).of(2) == peer_timings_of(settings, 2, places).of(1)
 
 
 def test_unset_heartbeat_settings_come_from_the_same_subnet_then_the_profile() -> None:
     settings = HeartbeatSettings("fast", {"same_subnet": 60}, {"cross_site": 5})
-    assert settings.timings().pace == Pace(0.06, 0.18)
-    assert settings.timings("cross_subnet").pace == Pace(0.06, 0.18)
-    assert settings.timings("cross_site").pace == Pace(0.06, 0.3)
+    assert settings.timings().pace == HeartbeatTiming(0.06, 0.18)
+    assert settings.timings("cross_subnet").pace == HeartbeatTiming(0.06, 0.18)
+    assert settings.timings("cross_site").pace == HeartbeatTiming(0.06, 0.3)
     assert HeartbeatSettings("fast").timings("cross_site") == FAST
 
 
@@ -70,7 +70,7 @@ def test_unset_heartbeat_settings_come_from_the_same_subnet_then_the_profile() -
 def test_routed_heartbeats_of_two_nodes_use_the_same_address_pairs_both_ways(
     own: dict[str, str], peer: dict[str, str]
 ) -> None:
-    there, back = routed(own, peer), routed(peer, own)
+    there, back = routed_peer_addresses(own, peer), routed_peer_addresses(peer, own)
     if own.keys() & peer.keys():
         assert there == back == {}
         return
@@ -81,19 +81,22 @@ def test_routed_heartbeats_of_two_nodes_use_the_same_address_pairs_both_ways(
 
 
 def test_pair_uses_the_shorter_interval_and_longer_threshold_during_a_change() -> None:
-    previous = Paces(Pace(0.05, 0.15), {2: Pace(0.09, 0.45)})
-    wanted = Paces(Pace(0.05, 0.2), {3: Pace(0.02, 0.1)})
-    calm = between(previous, wanted)
-    assert calm.of(2) == Pace(0.05, 0.45)
-    assert calm.of(3) == Pace(0.02, 0.15)
-    assert calm.of(4) == Pace(0.05, 0.2)
-    assert wanted.slowest == Pace(0.05, 0.2)
-    assert wanted.quickest_s == 0.02
+    previous = PeerTimings(HeartbeatTiming(0.05, 0.15), {2: HeartbeatTiming(0.09, 0.45)})
+    wanted = PeerTimings(HeartbeatTiming(0.05, 0.2), {3: HeartbeatTiming(0.02, 0.1)})
+    calm = transition_timings(previous, wanted)
+    assert calm.of(2) == HeartbeatTiming(0.05, 0.45)
+    assert calm.of(3) == HeartbeatTiming(0.02, 0.15)
+    assert calm.of(4) == HeartbeatTiming(0.05, 0.2)
+    assert wanted.slowest == HeartbeatTiming(0.05, 0.2)
+    assert wanted.min_interval_s == 0.02
 
 
 def test_sentinel_and_service_read_the_same_heartbeat_settings() -> None:
     spec = replace(cluster_spec(), profile="wide", cross_site_delay_ms=700, same_subnet_threshold=4)
-    assert settings_of_mapping(msgspec.json.decode(encode(spec))) == settings_of(spec)
+    assert parse_heartbeat_settings(msgspec.json.decode(encode(spec))) == heartbeat_settings_of(spec)
     nodes = [NodeSpec(node=1, name="a", addresses={"x": "10.0.0.1", "quiet": "10.0.9.1"})]
     nodes.append(decode(b'{"node":2,"name":"b","site":"","addresses":{"quiet":"10.0.9.2"}}', NodeSpec, "b"))
-    assert heartbeat_intervals_of(spec, 1, nodes, ("quiet",)).of(2) == settings_of(spec).timings("cross_subnet").pace
+    assert (
+        heartbeat_intervals_of(spec, 1, nodes, ("quiet",)).of(2)
+        == heartbeat_settings_of(spec).timings("cross_subnet").pace
+    )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.core.authority.lease import Lease, LeaseMoved, StopAll
+from quorate.core.authority.lease import Lease, LeaseExtended, StopAll
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Order, Peer, Renewal
 from quorate.core.authority.timings import DEFAULT
 
@@ -13,7 +13,7 @@ L = DEFAULT.lease_s
 def member(**more: object) -> Lease:
     lease = Lease(1, DEFAULT, 0.0)
     fields: dict[str, object] = {"serial": 1, "incarnation": "1.a", "up": True, "epoch": 4, "coordinator": 2}
-    lease.follow(Order(**{**fields, "acknowledge": (LEADER,), **more}), 0.0)  # type: ignore[arg-type]
+    lease.apply_order(Order(**{**fields, "acknowledge": (LEADER,), **more}), 0.0)  # type: ignore[arg-type]
     return lease
 
 
@@ -32,41 +32,43 @@ def beat(sender: Peer, *, epoch: int = 4, acting: bool = False, sent_at: float =
 
 def test_lease_counts_from_the_time_when_its_request_was_sent() -> None:
     lease = member()
-    assert lease.acknowledged(ack(LEADER, 1.0), 1.3) == (LeaseMoved("1.a", 1.0 + L, lease.timings.ending_s),)
-    assert lease.valid(1.0 + L - 0.001)
-    assert not lease.valid(1.0 + L)
+    assert lease.handle_acknowledgement(ack(LEADER, 1.0), 1.3) == (
+        LeaseExtended("1.a", 1.0 + L, lease.timings.ending_s),
+    )
+    assert lease.is_valid(1.0 + L - 0.001)
+    assert not lease.is_valid(1.0 + L)
 
 
 def test_lease_is_renewed_only_by_the_coordinator_of_the_present_epoch() -> None:
     lease = member()
     for answer in (ack(OTHER, 1.0), ack(LEADER, 1.0, epoch=3), ack(LEADER, 1.0, to=Peer(1, "1.z")), ack(LEADER, 2.0)):
-        assert lease.acknowledged(answer, 1.1) == ()
-    assert not lease.valid(1.1)
+        assert lease.handle_acknowledgement(answer, 1.1) == ()
+    assert not lease.is_valid(1.1)
 
 
 def test_late_answer_does_not_shorten_a_lease() -> None:
     lease = member()
-    lease.acknowledged(ack(LEADER, 1.0), 1.0)
-    assert lease.acknowledged(ack(LEADER, 0.5), 1.1) == ()
+    lease.handle_acknowledgement(ack(LEADER, 1.0), 1.0)
+    assert lease.handle_acknowledgement(ack(LEADER, 0.5), 1.1) == ()
     assert lease.lease_until == 1.0 + L
 
 
 def test_resources_end_with_the_lease_and_their_end_is_confirmed_only_when_done() -> None:
     lease = member()
-    lease.acknowledged(ack(LEADER, 1.0), 1.0)
-    lease.progress(1.0 + L)
+    lease.handle_acknowledgement(ack(LEADER, 1.0), 1.0)
+    lease.record_progress(1.0 + L)
     assert lease.tick(1.0 + L) == (StopAll("1.a", "the lease expired"),)
     assert lease.ended == ""
     assert lease.renew(Renewal("1.a", 0, 2.3), 2.4) == ()
     lease.confirm_stopped("1.a", 2.5)
     assert lease.ended == "1.a"
-    assert lease.acknowledged(ack(LEADER, 2.4), 2.5) == ()
+    assert lease.handle_acknowledgement(ack(LEADER, 2.4), 2.5) == ()
 
 
 def test_new_incarnation_starts_only_when_the_previous_one_has_ended() -> None:
     lease = member()
-    lease.acknowledged(ack(LEADER, 1.0), 1.0)
-    effects = lease.follow(Order(serial=2, incarnation="1.b", up=True, epoch=4, coordinator=2), 1.1)
+    lease.handle_acknowledgement(ack(LEADER, 1.0), 1.0)
+    effects = lease.apply_order(Order(serial=2, incarnation="1.b", up=True, epoch=4, coordinator=2), 1.1)
     assert effects == (StopAll("1.a", "the daemon asks for a new incarnation"),)
     assert lease.order.incarnation == "1.a"
     lease.confirm_stopped("1.a", 1.2)
@@ -77,9 +79,9 @@ def test_new_incarnation_starts_only_when_the_previous_one_has_ended() -> None:
 def test_coordinator_acts_if_all_nodes_acknowledge_it_or_the_database_renews_it() -> None:
     lease = leader()
     assert not lease.acting(1.0)
-    lease.acknowledged(ack(LEADER, 1.0), 1.0)
+    lease.handle_acknowledgement(ack(LEADER, 1.0), 1.0)
     assert not lease.acting(1.0)
-    lease.acknowledged(ack(OTHER, 1.1), 1.1)
+    lease.handle_acknowledgement(ack(OTHER, 1.1), 1.1)
     assert lease.acting(1.0 + L - 0.001)
     assert not lease.acting(1.0 + L)
     lease.renew(Renewal("1.a", 4, 2.0), 2.1)
@@ -88,8 +90,8 @@ def test_coordinator_acts_if_all_nodes_acknowledge_it_or_the_database_renews_it(
 
 def test_acknowledgements_of_all_nodes_count_only_if_their_votes_block_a_majority() -> None:
     lease = leader(votes_block=False)
-    lease.acknowledged(ack(LEADER, 1.0), 1.0)
-    lease.acknowledged(ack(OTHER, 1.0), 1.0)
+    lease.handle_acknowledgement(ack(LEADER, 1.0), 1.0)
+    lease.handle_acknowledgement(ack(OTHER, 1.0), 1.0)
     assert not lease.acting(1.1)
     alone = leader(required=())
     assert not alone.acting(0.1)
@@ -111,7 +113,7 @@ def test_coordinator_that_released_its_role_does_not_act_again_in_that_epoch() -
     assert lease.released_epoch == 4
     lease.renew(Renewal("1.a", 4, 2.0), 2.1)
     assert not lease.acting(2.1)
-    assert lease.valid(2.1)
+    assert lease.is_valid(2.1)
 
 
 def test_only_the_coordinator_releases_its_role_and_it_keeps_its_lease() -> None:
@@ -122,7 +124,7 @@ def test_only_the_coordinator_releases_its_role_and_it_keeps_its_lease() -> None
     other.release_role()
     assert (lease.released_epoch, other.released_epoch) == (4, 0)
     assert not lease.acting(1.0)
-    assert lease.valid(1.0)
+    assert lease.is_valid(1.0)
 
 
 def test_node_with_a_hung_service_gets_its_lease_from_the_next_coordinator() -> None:
@@ -131,14 +133,14 @@ def test_node_with_a_hung_service_gets_its_lease_from_the_next_coordinator() -> 
     lease.tick(2.0)
     lease.learn_epoch(beat(OTHER, epoch=5, acting=True))
     assert (lease.order.epoch, lease.order.coordinator) == (5, 3)
-    lease.acknowledged(ack(OTHER, 2.0, epoch=5), 2.1)
-    assert lease.valid(3.0)
+    lease.handle_acknowledgement(ack(OTHER, 2.0, epoch=5), 2.1)
+    assert lease.is_valid(3.0)
 
 
 def test_outdated_order_does_not_undo_an_epoch_that_was_learned_from_heartbeats() -> None:
     lease = member()
     lease.learn_epoch(beat(OTHER, epoch=6, acting=True))
-    lease.follow(Order(serial=9, incarnation="1.a", up=True, epoch=4, coordinator=2, acknowledge=(LEADER,)), 1.0)
+    lease.apply_order(Order(serial=9, incarnation="1.a", up=True, epoch=4, coordinator=2, acknowledge=(LEADER,)), 1.0)
     assert (lease.order.epoch, lease.order.coordinator, lease.order.serial) == (6, 3, 9)
     assert lease.order.acknowledge == (OTHER,)
 

@@ -13,7 +13,7 @@ from in_memory.small_views import Cluster
 
 from quorate.core.authority.admission import Admissions
 from quorate.core.authority.cluster_formation import Formation
-from quorate.core.authority.compose_order import Duties, compose
+from quorate.core.authority.compose_order import MembershipTasks, compose
 from quorate.core.authority.coordinator_handover import Handover
 from quorate.core.authority.failure_detection import Suspicions
 from quorate.core.authority.messages import Report
@@ -42,7 +42,7 @@ def holds_without_store(cluster: Cluster) -> bool:
         serial=1, now=9.0, incarnation="1.a", lease_until=99.0, ended="", released_epoch=0, acting=True, heard=()
     )
     context = StepContext(1, FAST, 9.0, cluster.view.authority, report, "1.a", frozenset())
-    duties = Duties(Suspicions(), Admissions(), Formation(9.0), Handover())
+    duties = MembershipTasks(Suspicions(), Admissions(), Formation(9.0), Handover())
     return compose(context, duties, serial=1, up=True, leads=True, leaving=False).votes_block
 
 
@@ -77,5 +77,5 @@ def test_light_witness_does_not_change_which_nodes_block_a_majority() -> None:
     """Formation (rule 13) uses `votes_block`. So a light witness does not make it easier to form a cluster."""
     cluster = three(LIGHT)
     cluster.member(2, up=False)
-    assert cluster.view.authority.votes_block({1, 3})
-    assert not cluster.view.authority.shuts_store_out({1, 3})
+    assert cluster.view.authority.blocks_majority({1, 3})
+    assert not cluster.view.authority.is_needed_for_quorum({1, 3})

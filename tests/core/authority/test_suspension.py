@@ -8,11 +8,11 @@ import pytest
 from in_memory.small_views import Cluster
 from in_memory.task_context import REPORT
 
-from quorate.core.authority.lease import KeepOnly, Lease, LeaseMoved, Phase, Resume, StopAll, Suspend
+from quorate.core.authority.lease import KillFrozenExcept, Lease, LeaseExtended, Phase, Resume, StopAll, Suspend
 from quorate.core.authority.messages import Heard, Order, Peer, Renewal
-from quorate.core.authority.patience import LONGEST_PAUSE_S, Patience
+from quorate.core.authority.patience import MAX_SUSPICION_DELAY_S, SuspicionDelay
 from quorate.core.authority.step_context import StepContext
-from quorate.core.authority.suspension import IDLE_TIMEOUT_S, SETTLING_TIMEOUT_S, Limits
+from quorate.core.authority.suspension import IDLE_TIMEOUT_S, SETTLING_TIMEOUT_S, SuspendLimitsByGroup
 from quorate.core.authority.timings import DEFAULT
 
 L, G = DEFAULT.lease_s, DEFAULT.ending_s
@@ -21,9 +21,9 @@ LIMITS = {"long": 60.0, "short": 5.0, "never": 0.0}
 FROZEN = frozenset({"long", "short"})
 
 
-def granted(limits: Limits | None = LIMITS) -> Lease:
+def granted(limits: SuspendLimitsByGroup | None = LIMITS) -> Lease:
     lease = Lease(1, replace(DEFAULT, hang_limit_s=1000.0), 0.0)
-    lease.follow(Order(serial=1, incarnation="1.a", up=True, epoch=4, coordinator=2), 0.0)
+    lease.apply_order(Order(serial=1, incarnation="1.a", up=True, epoch=4, coordinator=2), 0.0)
     lease.limits = limits
     renew(lease, 1.0)
     return lease
@@ -36,22 +36,22 @@ def renew(lease: Lease, since: float, later_s: float = 0.0) -> tuple[object, ...
 def suspended() -> Lease:
     lease = granted()
     lease.tick(END)
-    assert lease.settled(FROZEN, END + 0.01) == ()
+    assert lease.confirm_frozen(FROZEN, END + 0.01) == ()
     return lease
 
 
 def test_node_freezes_the_groups_that_allow_it_and_confirms_no_end() -> None:
     lease = granted()
     assert lease.tick(END) == (Suspend(FROZEN, END + 0.25 * G, END + 0.75 * G),)
-    assert not lease.safe(END), "the watchdog gets no signal before the kernel has confirmed the freeze"
-    lease.settled(FROZEN, END + 0.01)
-    assert (lease.safe(END + 1), lease.valid(END + 1), lease.ended) == (True, False, "")
+    assert not lease.is_safe(END), "the watchdog gets no signal before the kernel has confirmed the freeze"
+    lease.confirm_frozen(FROZEN, END + 0.01)
+    assert (lease.is_safe(END + 1), lease.is_valid(END + 1), lease.ended) == (True, False, "")
     assert lease.state() is None, "no upgrade in place begins"
 
 
 @pytest.mark.parametrize(("limits", "late_s"), [(None, 0.0), ({"never": 0.0}, 0.0), (LIMITS, G / 2)])
 def test_incarnation_ends_if_nothing_may_be_frozen_or_the_sentinel_is_late(
-    limits: Limits | None, late_s: float
+    limits: SuspendLimitsByGroup | None, late_s: float
 ) -> None:
     assert granted(limits).tick(END + late_s) == (StopAll("1.a", "the lease expired"),)
 
@@ -60,18 +60,18 @@ def test_node_resumes_only_after_the_freeze_and_with_half_a_lease_left() -> None
     lease = granted()
     lease.tick(END)
     assert renew(lease, END + 0.001) == ()
-    lease.settled(FROZEN, END + 0.01)
+    lease.confirm_frozen(FROZEN, END + 0.01)
     assert renew(lease, 4.0, later_s=0.6 * L) == ()
-    assert renew(lease, 5.0) == (LeaseMoved("1.a", 5.0 + L, G), Resume(5.0 + L))
-    assert lease.valid(5.0)
+    assert renew(lease, 5.0) == (LeaseExtended("1.a", 5.0 + L, G), Resume(5.0 + L))
+    assert lease.is_valid(5.0)
 
 
 def test_each_group_is_killed_at_its_limit_and_the_incarnation_ends_with_the_last() -> None:
     lease = suspended()
     assert lease.deadline() == END + 5.0
-    assert lease.tick(END + 5.0) == (KeepOnly(frozenset({"long"})),)
+    assert lease.tick(END + 5.0) == (KillFrozenExcept(frozenset({"long"})),)
     assert renew(lease, END + 5.001) == (), "the killed group may still exist"
-    lease.settled(frozenset({"long"}), END + 5.01)
+    lease.confirm_frozen(frozenset({"long"}), END + 5.01)
     assert lease.tick(END + 60.0) == (StopAll("1.a", "no group may stay suspended any longer"),)
     assert renew(lease, END + 60.1) == ()
 
@@ -84,14 +84,16 @@ def test_incarnation_ends_if_the_kernel_does_not_confirm_the_freeze() -> None:
 
 def test_suspended_node_that_must_leave_kills_without_thawing() -> None:
     lease = suspended()
-    assert lease.follow(replace(lease.order, serial=2, end_all=True), 4.0) == (StopAll("1.a", "ordered by the daemon"),)
-    assert (lease.settled(FROZEN, 4.1), renew(lease, 4.2)) == ((), ())
+    assert lease.apply_order(replace(lease.order, serial=2, end_all=True), 4.0) == (
+        StopAll("1.a", "ordered by the daemon"),
+    )
+    assert (lease.confirm_frozen(FROZEN, 4.1), renew(lease, 4.2)) == ((), ())
 
 
 def test_node_without_groups_keeps_its_incarnation_for_a_minute() -> None:
     lease = granted({})
     lease.tick(END)
-    lease.settled(frozenset(), END)
+    lease.confirm_frozen(frozenset(), END)
     assert (lease.tick(END + IDLE_TIMEOUT_S - 1), lease.phase) == ((), Phase.SUSPENDED)
     assert lease.tick(END + IDLE_TIMEOUT_S) == (StopAll("1.a", "no group may stay suspended any longer"),)
 
@@ -100,7 +102,7 @@ class Observer:
     """Node 1 of three, which asks at given times which nodes count as silent."""
 
     def __init__(self) -> None:
-        self.patience, self.view = Patience(), Cluster().view.authority
+        self.patience, self.view = SuspicionDelay(), Cluster().view.authority
 
     def silent(self, now: float, *, lapsed_at: float = 0.0, has_lease: bool = True, **states: str) -> set[int]:
         heard = tuple(
@@ -110,14 +112,16 @@ class Observer:
         silent, until = tuple(one.peer for one in heard if one.silent), now + L if has_lease else lapsed_at
         report = replace(REPORT, now=now, lease_until=until, lapsed_at=lapsed_at, heard=heard, silent=silent)
         report = replace(report, acting=has_lease)
-        return {peer.node for peer in self.patience.silent(StepContext(1, DEFAULT, now, self.view, report, "1.a"))}
+        return {
+            peer.node for peer in self.patience.silent_peers(StepContext(1, DEFAULT, now, self.view, report, "1.a"))
+        }
 
     def after_silence(self, lapsed_at: float, back_at: float) -> set[int]:
         self.silent(lapsed_at, lapsed_at=lapsed_at, has_lease=False, n2="silent", n3="silent")
         return self.silent(back_at, lapsed_at=lapsed_at, n2="heard", n3="silent")
 
 
-@pytest.mark.parametrize(("without_s", "pause_s"), [(3.0, 3.0), (50.0, LONGEST_PAUSE_S)])
+@pytest.mark.parametrize(("without_s", "pause_s"), [(3.0, 3.0), (50.0, MAX_SUSPICION_DELAY_S)])
 def test_node_waits_for_a_late_link_as_long_as_it_had_no_lease(without_s: float, pause_s: float) -> None:
     one, back_at = Observer(), 10.0 + without_s
     assert one.after_silence(10.0, back_at) == set()

@@ -199,8 +199,8 @@ def test_remedy_for_a_failed_resource_is_not_proposed_for_a_resource_that_still_
     found = group(cluster)
     (failed, starting) = found.why_not_running
     assert ("addr" in failed, "site" in starting) == (True, True)
-    assert found.steps_against(failed) == found.what_would_help
-    assert found.steps_against(starting) == ()
+    assert found.remedies_for(failed) == found.what_would_help
+    assert found.remedies_for(starting) == ()
 
 
 def test_last_failure_stays_visible_after_the_failures_were_reset() -> None:

@@ -8,7 +8,7 @@ from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.node import explain_node
 from quorate.core.explain.remedies import steps_to_accept_group, steps_to_bring_node_up
 from quorate.core.network.blocked_heartbeats import BlockedPairTimers
-from quorate.core.placement.choose import place
+from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.model import keys
 from quorate.model.maintenance import Maintenance
@@ -51,7 +51,7 @@ def test_wait_is_proposed_for_a_node_that_is_about_to_be_admitted() -> None:
 
 def test_open_port_is_proposed_for_a_node_whose_heartbeats_are_blocked() -> None:
     cluster = without_third(asks=True)
-    cluster.view.blocked_pairs = BlockedPairTimers().look(cluster.view, 0.0, timeout_s=0.0)
+    cluster.view.blocked_pairs = BlockedPairTimers().update(cluster.view, 0.0, timeout_s=0.0)
     assert steps(cluster) == ("open UDP port 7401 in the firewalls of node n3 and the other nodes, and between them",)
 
 
@@ -85,7 +85,7 @@ def test_steps_are_proposed_for_each_node_that_could_take_the_group_after_them()
     cluster.node(2, paused=True)
     placement_state = PlacementState(cluster.view, 1000.0)
     group = cluster.view.groups["g"].record
-    against = place(placement_state, group, "move", without=frozenset({1})).against
+    against = rank_nodes(placement_state, group, "move", without=frozenset({1})).against
     assert steps_to_accept_group(placement_state, group, against) == [
         "quorate node resume n2",
         "add node n3 to the possible owners of resource disk",
@@ -95,7 +95,7 @@ def test_steps_are_proposed_for_each_node_that_could_take_the_group_after_them()
 def opened(cluster: Cluster) -> list[str]:
     """Return the proposed steps while group `g` on node 1 cannot move to any other node."""
     placement_state, group = PlacementState(cluster.view, 1000.0), cluster.view.groups["g"].record
-    found = place(placement_state, group, "move", without=frozenset({1}))
+    found = rank_nodes(placement_state, group, "move", without=frozenset({1}))
     assert found.best is None
     return steps_to_accept_group(placement_state, group, found.against)
 
@@ -123,7 +123,7 @@ def test_all_steps_are_proposed_that_one_node_needs_before_it_can_take_a_group()
     cluster.resource("files", possible_owners=(1, 2))
     cluster.assigned(1, "other", number=2)
     group = cluster.view.groups["g"].record
-    assert place(PlacementState(cluster.view, 1000.0), group, "move", without=frozenset({1})).best is not None
+    assert rank_nodes(PlacementState(cluster.view, 1000.0), group, "move", without=frozenset({1})).best is not None
 
 
 def test_no_step_is_proposed_for_a_node_that_could_still_not_take_the_group() -> None:

@@ -21,7 +21,7 @@ from quorate.core.explain.group import explain_group
 from quorate.core.explain.remedies import steps_to_accept_group
 from quorate.core.explain.replicas import describe_replicas
 from quorate.core.failover.replica_answers import REPORT_TIMEOUT_S
-from quorate.core.forecast.losses import loss_of
+from quorate.core.forecast.losses import predict_loss
 from quorate.core.forecast.no_failover_target import find_groups_without_target
 from quorate.core.forecast.simulate import predict
 from quorate.core.group_run.probation import on_probation
@@ -29,7 +29,7 @@ from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import format_reason
 from quorate.core.replication.adoption import Adopt
-from quorate.core.replication.durability import InForce, UseSetting
+from quorate.core.replication.durability import ActiveSetting, UseSetting
 from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, ReplicaState, Seal
 from quorate.model import keys
 from quorate.model.base import encode, replace
@@ -96,7 +96,7 @@ class ReplicatedCluster(SmallCluster):
             record = self.view.replication["r"].record
             position = (record.generation, 1 + sum(state.position[1:]))
             state = replace(state, position=position, number=self.view.assignments["g"].record.number)
-            state = replace(state, in_force=InForce(setting=record.durability[-1].setting, since=position))
+            state = replace(state, in_force=ActiveSetting(setting=record.durability[-1].setting, since=position))
         elif not online:
             state = replace(state, in_force=None, followers={})
         running = self.replicas.keys() & self._group_owners.keys()
@@ -126,7 +126,7 @@ class ReplicatedCluster(SmallCluster):
                 state = replace(state, complete=True, is_exact=True, fits=True)
                 self.replicas[primary] = replace(source, followers={**source.followers, node: state.position})
             case UseSetting(setting=setting):
-                in_force = InForce(setting=setting, since=state.position)
+                in_force = ActiveSetting(setting=setting, since=state.position)
                 state = replace(state, in_force=in_force, order=order.number)
         self.replicas[node] = state
 
@@ -658,7 +658,7 @@ def test_first_data_are_not_created_on_a_node_that_is_never_primary() -> None:
 def predicted_move(cluster: ReplicatedCluster) -> tuple[int, list[str]]:
     """Return where the group would go if n1 were lost, and what its clients would wait for."""
     time = decision_time_at(cluster.view, cluster.wall_s(), {}, {})
-    move = loss_of(cluster.view, {1}, time, needs_majority=False).prediction.steps[0]
+    move = predict_loss(cluster.view, {1}, time, needs_majority=False).prediction.steps[0]
     return move.target, [format_reason(cluster.view, reason) for reason in move.delays]
 
 
@@ -763,7 +763,7 @@ def test_forecast_says_that_a_complete_replica_takes_over() -> None:
     reports = dict(cluster.view.replicas["r"])
     assert find_groups_without_target(cluster.view, time).without == {}
     assert cluster.view.replicas["r"] == reports, "predicted answers must never count in a real choice"
-    loss = loss_of(cluster.view, {1}, time, needs_majority=False)
+    loss = predict_loss(cluster.view, {1}, time, needs_majority=False)
     assert [(step.what, step.target) for step in loss.prediction.steps] == [("move", 2), ("start", 2)]
 
     moved = cluster.view.copy_with_writes(

@@ -80,7 +80,7 @@ def test_group_does_not_wait_for_a_node_whose_heartbeats_are_blocked() -> None:
     cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b"))
     cluster.put(keys.status(1, "paths"), PathsStatus(node=1, incarnation="1.a"))
     assert codes(cluster.decision_result(wall_s=1001.0, joining_since_s={3: 1000.0}).waits) == ["waits_for_node"]
-    cluster.view.blocked_pairs = BlockedPairTimers().look(cluster.view, 0.0, timeout_s=0.0)
+    cluster.view.blocked_pairs = BlockedPairTimers().update(cluster.view, 0.0, timeout_s=0.0)
     assert cluster.decision_result(wall_s=1001.0, joining_since_s={3: 1000.0}).decisions
 
 

@@ -11,11 +11,11 @@ from quorate.core.fencing.available_proof import nodes_without_automatic_proof
 from quorate.core.fencing.required_proof import (
     MissingProof,
     groups_waiting_for_proof,
-    meets,
     missing_proof,
+    proof_satisfies,
     required_level,
 )
-from quorate.core.fencing.targets import Target, fencing_transaction, is_still_target, targets
+from quorate.core.fencing.targets import FenceTarget, fence_targets, fencing_transaction, is_still_target
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.fencing import FenceDevice
@@ -39,14 +39,14 @@ def lost(proof: Proof = "lease_over", level: ProofLevel = "fenced") -> Cluster:
 @pytest.mark.parametrize("level", PROOF_LEVELS)
 @pytest.mark.parametrize("proof", ["released", "ended", "fenced", "confirmed"])
 def test_group_fails_over_if_its_node_confirmed_its_end_or_is_confirmed_off(proof: Proof, level: ProofLevel) -> None:
-    assert meets(proof, level)
+    assert proof_satisfies(proof, level)
     assert lost(proof, level).carry_out().owner == 1
 
 
 @pytest.mark.parametrize("level", ["watchdog", "fenced"])
 @pytest.mark.parametrize("proof", ["lease_over", ""])
 def test_group_that_requires_more_than_an_expired_lease_waits_for_a_proof(proof: Proof, level: ProofLevel) -> None:
-    assert meets(proof, "lease")
+    assert proof_satisfies(proof, "lease")
     cluster = lost(proof, level)
     assert cluster.decide() is None
     assert missing_proof(cluster.view, "g") == MissingProof(3, proof, level)
@@ -107,11 +107,11 @@ def test_fence_device_without_its_password_cannot_give_a_proof() -> None:
 
 def test_lost_node_is_fenced_if_a_group_waits_for_it_unless_it_asks_to_return() -> None:
     cluster = lost()
-    late = Target(3, "3.a", "")
-    assert targets(cluster.view, 1, leads=True) == (), "no device can"
+    late = FenceTarget(3, "3.a", "")
+    assert fence_targets(cluster.view, 1, leads=True) == (), "no device can"
     cluster.put(keys.SPEC_FENCE + "pdu", FenceDevice(name="pdu", agent="fence_x", plugs={"3": "7"}))
-    assert targets(cluster.view, 1, leads=True) == (late,)
-    assert targets(cluster.view, 2, leads=False) == ()
+    assert fence_targets(cluster.view, 1, leads=True) == (late,)
+    assert fence_targets(cluster.view, 2, leads=False) == ()
     (_, writes) = fencing_transaction(cluster.view, late, "pdu", "now")
     assert b'"proof":"fenced"' in writes[0].value
     cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b"))

@@ -11,7 +11,7 @@ from in_memory.small_views import Cluster
 
 from quorate.core.authority.timings import CLOCK_RATE_BOUND
 from quorate.core.fencing.available_proof import nodes_without_automatic_proof
-from quorate.core.fencing.watchdog_proof import WatchdogClocks
+from quorate.core.fencing.watchdog_proof import WatchdogTimers
 from quorate.model import keys
 from quorate.model.membership import MemberRecord, WatchdogStatus
 from quorate.model.records import Put
@@ -39,7 +39,7 @@ def carry_out(cluster: Cluster, writes: tuple[Put, ...]) -> None:
 
 
 def test_group_fails_over_when_the_whole_watchdog_timeout_has_passed() -> None:
-    cluster, resets = lost(), WatchdogClocks()
+    cluster, resets = lost(), WatchdogTimers()
     (_, writes), due = resets.step(cluster.view, 10.0)
     assert writes == ()
     assert due == pytest.approx(10.0 + WAIT)
@@ -53,15 +53,15 @@ def test_group_fails_over_when_the_whole_watchdog_timeout_has_passed() -> None:
 
 
 def test_new_coordinator_waits_for_the_whole_watchdog_timeout_again() -> None:
-    cluster, resets = lost(), WatchdogClocks()
+    cluster, resets = lost(), WatchdogTimers()
     resets.step(cluster.view, 10.0)
-    resets.forget()
+    resets.reset()
     assert resets.step(cluster.view, 10.0 + WAIT)[0] == ((), ())
 
 
 @pytest.mark.parametrize(("level", "life"), [("fenced", "3.a"), ("lease", "3.a"), ("watchdog", "3.b")])
 def test_watchdog_proves_nothing_for_other_proof_levels_or_another_incarnation(level: ProofLevel, life: str) -> None:
-    cluster, resets = lost(level, life), WatchdogClocks()
+    cluster, resets = lost(level, life), WatchdogTimers()
     resets.step(cluster.view, 10.0)
     assert resets.step(cluster.view, 99.0) == (((), ()), None)
 

@@ -25,9 +25,9 @@ from in_memory.drawn_worlds import (
 from in_memory.small_views import Cluster
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.forecast.losses import loss_of
+from quorate.core.forecast.losses import predict_loss
 from quorate.core.forecast.no_failover_target import find_groups_without_target
-from quorate.core.forecast.simulate import Prediction, predict, usual_course
+from quorate.core.forecast.simulate import Prediction, predict, predict_baseline
 from quorate.core.forecast.simulate_owner import simulate_assignment
 from quorate.model import keys
 from quorate.model.base import Value, encode
@@ -107,7 +107,7 @@ def test_cluster_status_and_forecast_name_the_same_groups_without_a_target(world
     cluster = settled(world)
     warned = find_groups_without_target(cluster.view, NOW).without
     for node in cluster.view.authority.up():
-        loss = loss_of(cluster.view, {node}, NOW)
+        loss = predict_loss(cluster.view, {node}, NOW)
         offline = {
             one.group: {reason.code for reason in one.waits} for one in loss.prediction.unserved if not one.before
         }
@@ -216,7 +216,7 @@ def test_forecast_of_a_lost_majority_moves_no_group() -> None:
     cluster.resource("site", "web")
     cluster.assigned(1, "web")
     cluster.status("web")
-    found = loss_of(cluster.view, {1}, NOW)
+    found = predict_loss(cluster.view, {1}, NOW)
     assert not found.keeps_majority
     assert not found.prediction.steps
     assert [one.group for one in found.prediction.unserved] == ["web"]
@@ -236,7 +236,7 @@ def owned_db(nodes: int, quorum_votes: int = 0) -> Cluster:
 
 
 def test_groups_on_the_remaining_nodes_stop_if_too_many_nodes_are_lost() -> None:
-    found = loss_of(owned_db(3).view, {2, 3}, NOW)
+    found = predict_loss(owned_db(3).view, {2, 3}, NOW)
     assert not found.keeps_majority
     assert told(found.prediction) == [("stop", 1, 1, ("disk",))]
     assert [one.group for one in found.prediction.unserved] == ["db"]
@@ -249,7 +249,7 @@ def test_lost_quorum_resource_stops_groups_only_if_leases_cannot_be_renewed(node
     """Two of four votes are no majority. But without these nodes there is no majority either, so they go on."""
     cluster = owned_db(nodes, quorum_votes=1)
     cluster.member(nodes, up=False)
-    found = loss_of(cluster.view, {QUORUM_VOTER}, NOW)
+    found = predict_loss(cluster.view, {QUORUM_VOTER}, NOW)
     assert not found.keeps_majority
     assert [one.group for one in found.prediction.unserved] == (["db"] if stops else [])
 
@@ -264,7 +264,7 @@ def test_forecast_of_a_node_loss_includes_the_groups_that_are_preempted() -> Non
         cluster.resource(f"{group}1", group)
         cluster.assigned(node, group)
         cluster.status(group)
-    found = loss_of(cluster.view, {1}, NOW)
+    found = predict_loss(cluster.view, {1}, NOW)
     assert found.keeps_majority
     assert {(one.group, one.what, one.source, one.target) for one in found.moved} == {
         ("high", "move", 1, 2), ("low", "hold", 2, 2), ("small", "move", 2, 3),
@@ -284,14 +284,14 @@ def test_group_with_enforced_affinity_follows_a_companion_that_fails_back() -> N
 
 @given(worlds())
 def test_forecast_of_a_settled_cluster_has_no_step_that_the_coordinator_has_missed(world: World) -> None:
-    assert usual_course(settled(world).view, NOW).steps == frozenset()
+    assert predict_baseline(settled(world).view, NOW).steps == frozenset()
 
 
 @given(worlds())
 def test_forecast_of_a_node_loss_lists_every_affected_group_once(world: World) -> None:
     cluster = settled(world)
     for node in cluster.view.authority.up():
-        loss = loss_of(cluster.view, {node}, NOW)
+        loss = predict_loss(cluster.view, {node}, NOW)
         groups = [step.group for step in loss.moved]
         assert len(groups) == len(set(groups))
         owners = {group: known.record.owner for group, known in cluster.view.assignments.items()}

@@ -27,24 +27,24 @@ def durations(status: GroupStatus) -> tuple[int, int]:
 def test_owner_reports_how_long_the_last_start_and_the_last_stop_took() -> None:
     run = GroupRun("g")
     step(run, 100.0)
-    run.reported("disk", "starting", "")
+    run.record_state("disk", "starting", "")
     assert durations(step(run, 100.2)) == (0, 0)
-    run.reported("disk", "online", "")
+    run.record_state("disk", "online", "")
     assert durations(step(run, 101.5)) == (1500, 0)
     assert durations(step(run, 160.0, online=False)) == (1500, 0)
-    run.reported("disk", "offline", "")
+    run.record_state("disk", "offline", "")
     assert durations(step(run, 160.25, online=False)) == (1500, 250)
 
 
 def test_failures_do_not_count_as_starts_or_stops() -> None:
     run = GroupRun("g")
-    run.recall_durations({"disk": Durations(1500, 250)})
+    run.inherit_durations({"disk": Durations(1500, 250)})
     step(run, 100.0)
-    run.reported("disk", "failed", "it crashed")
+    run.record_state("disk", "failed", "it crashed")
     assert durations(step(run, 107.0)) == (1500, 250)
-    run.reported("disk", "online", "")  # it was restarted at once, and needed 3 s
+    run.record_state("disk", "online", "")  # it was restarted at once, and needed 3 s
     step(run, 110.0, online=False)
-    run.reported("disk", "failed", "it crashed")
+    run.record_state("disk", "failed", "it crashed")
     assert durations(step(run, 117.0, online=False)) == (3000, 250)
 
 

@@ -6,7 +6,7 @@ import pytest
 from in_memory.small_views import Cluster
 
 from quorate.control.execution.group_state import state_of_group
-from quorate.core.group_run import BringOnline, Command, ForceOffline, GroupRun, Respecify, TakeOffline
+from quorate.core.group_run import BringOnline, Command, ForceOffline, GroupRun, TakeOffline, UpdateSpec
 from quorate.core.incidents.interruptions import is_out_of_service
 from quorate.model import keys
 from quorate.model.base import replace
@@ -54,18 +54,18 @@ class Host:
                     case BringOnline(spec=s):
                         self.told.append(f"+{s.id}")
                         state = "failed" if s.id in self.failing else "online"
-                        self.run.reported(s.id, state, "")  # type: ignore[arg-type]
+                        self.run.record_state(s.id, state, "")  # type: ignore[arg-type]
                     case TakeOffline(resource=r) | ForceOffline(resource=r):
                         self.told.append(f"-{r}")
-                        self.run.reported(r, "offline", "")
-                    case Respecify():
+                        self.run.record_state(r, "offline", "")
+                    case UpdateSpec():
                         return
 
     def states(self) -> dict[str, str]:
         return {r: run.state for r, run in self.run.resources.items()}
 
     def crash(self, resource: str) -> None:
-        self.run.reported(resource, "failed", "it crashed")
+        self.run.record_state(resource, "failed", "it crashed")
 
 
 def test_resource_that_does_not_stop_blocks_its_group_and_may_fence_its_node() -> None:
@@ -73,8 +73,8 @@ def test_resource_that_does_not_stop_blocks_its_group_and_may_fence_its_node() -
     host.settle()
     host.assignment = Assignment(group="g", owner=1, incarnation="1.a", number=2, phase="stop", to=2)
     host.step()
-    host.run.reported("b", "unable_to_stop", "it does not end")
-    assert host.step() == (Respecify(host.members["b"]),), "its provider stays, and nobody asks it again"
+    host.run.record_state("b", "unable_to_stop", "it does not end")
+    assert host.step() == (UpdateSpec(host.members["b"]),), "its provider stays, and nobody asks it again"
     assert host.status is not None
     assert not host.status.stopped
     assert host.status.gives_up is None
@@ -83,11 +83,11 @@ def test_resource_that_does_not_stop_blocks_its_group_and_may_fence_its_node() -
     fencing = replace(host.members["b"], stop_failure_action="fence")
     assert host.run.resource_that_needs_fencing({**host.members, "b": fencing}) == "b"
     assert host.run.resource_with_hanging_disk(host.members) == ""
-    host.run.reported("b", "unable_to_stop", "its disk hangs", ResourceFlags(disk_hangs=True))
+    host.run.record_state("b", "unable_to_stop", "its disk hangs", ResourceFlags(disk_hangs=True))
     assert host.run.resource_with_hanging_disk(host.members) == "b"
     assert host.run.resource_with_hanging_disk({"b": replace(fencing, critical=False)}) == ""
-    host.run.reported("b", "offline", "")
-    host.run.reported("a", "offline", "")
+    host.run.record_state("b", "offline", "")
+    host.run.record_state("a", "offline", "")
     host.step()
     assert host.status.stopped
 
@@ -126,7 +126,7 @@ def test_group_with_40_layers_of_shared_dependencies_starts_and_fails_normally()
 def test_resource_that_comes_online_is_reported_as_starting() -> None:
     host = Host(spec("a"))
     host.step()
-    host.run.reported("a", "starting", "")
+    host.run.record_state("a", "starting", "")
     host.step()
     assert host.status is not None
     assert host.status.resources["a"].state == "starting"
@@ -258,7 +258,7 @@ def test_resource_that_cannot_come_online_is_tried_again_after_the_retry_period(
     host = Host(spec("a"))
     host.settle()
     host.told.clear()
-    host.run.reported("a", state, "no link")  # type: ignore[arg-type]
+    host.run.record_state("a", state, "no link")  # type: ignore[arg-type]
     host.settle()
     assert host.told == []
     assert host.status is not None
@@ -304,7 +304,7 @@ def test_group_is_reported_as_stopped_only_when_all_its_resources_have_ended() -
     host.step()
     assert host.status is not None
     assert not host.status.stopped
-    host.run.reported("b", "offline", "")
+    host.run.record_state("b", "offline", "")
     host.settle()
     assert host.status is not None
     assert host.status.stopped
@@ -350,7 +350,7 @@ def test_resource_is_neither_started_nor_stopped_before_its_host_has_reported() 
 
     stop = Assignment(group="g", owner=1, incarnation="1.a", number=2, phase="stop")
     assert [command.spec.id for command in step(assignment, "a")[0] if isinstance(command, BringOnline)] == ["b"]
-    run.reported("b", "offline", "")
+    run.record_state("b", "offline", "")
     assert not step(stop, "a")[1].stopped
     run.host_lost(frozenset({"a"}))  # the host has reported that the resource does not run there
     assert step(stop)[1].stopped
@@ -394,7 +394,7 @@ def test_group_counts_as_online_without_an_alternative_that_never_ran_on_its_nod
     host.settle()
     if has_worked_here:
         host.crash("south")
-    host.run.reported("south", "cannot_here", "no interface")
+    host.run.record_state("south", "cannot_here", "no interface")
     host.step()
     assert host.status is not None
     cluster.put(keys.status_group(1, "g"), host.status)

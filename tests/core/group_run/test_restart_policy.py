@@ -6,7 +6,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quorate.core.group_run.restart_policy import Counts, came_online, gives_up, restart_delay_s, started, update_counts
+from quorate.core.group_run.restart_policy import (
+    RestartCounts,
+    after_online,
+    after_start,
+    requires_failover,
+    restart_delay_s,
+    update_counts,
+)
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import ResourceSpec
 
@@ -32,7 +39,7 @@ def test_resource_never_restarts_more_often_than_its_threshold_allows(
         restart_delay_ms=100,
         retry_period_on_failure_ms=max(period_ms, 4_000),
     )
-    counts, now = Counts(), 0.0
+    counts, now = RestartCounts(), 0.0
     decided: list[float] = []
     for passed, paused, works in history:
         now += passed
@@ -51,11 +58,11 @@ def test_resource_never_restarts_more_often_than_its_threshold_allows(
         window = [at for at in decided if period_ms == 0 or now - at < period_ms / 1000]
         assert len(window) <= threshold
         if counts.restart_at is not None and now >= counts.restart_at and not paused:
-            counts = started(counts, now)
+            counts = after_start(counts, now)
             if works:
-                counts = came_online(counts)
+                counts = after_online(counts)
     if action != 2:
-        assert not gives_up(counts, rules, "failed")
+        assert not requires_failover(counts, rules, "failed")
 
 
 @pytest.mark.parametrize(
@@ -85,26 +92,30 @@ def test_restart_delay_is_correct_after_ten_million_restarts() -> None:
 
 
 def test_unlimited_restart_threshold_remembers_at_most_10000_restarts() -> None:
-    rules, counts = spec(restart_threshold=NEVER_MS, restart_period_ms=0, restart_delay_limit_ms=0), Counts()
-    counts = Counts(restarts=tuple(float(n) for n in range(10_000)))
+    rules, counts = spec(restart_threshold=NEVER_MS, restart_period_ms=0, restart_delay_limit_ms=0), RestartCounts()
+    counts = RestartCounts(restarts=tuple(float(n) for n in range(10_000)))
     counts = update_counts(counts, rules, "failed", 10_000.0, paused=False)
     assert (len(counts.restarts), counts.restart_at) == (10_000, 10_000.0)
 
 
 def test_transient_failures_use_up_no_restart_unless_restarts_are_forbidden() -> None:
-    counts = Counts()
+    counts = RestartCounts()
     for now in range(0, 120, 10):
         counts = update_counts(counts, spec(), "failed", now, paused=False, is_transient=True)
         assert (counts.restart_at, counts.restarts) == (now, ())
-        counts = came_online(started(counts, now))
+        counts = after_online(after_start(counts, now))
     rules = spec(restart_threshold=0)
-    assert gives_up(update_counts(counts, rules, "failed", 200.0, paused=False, is_transient=True), rules, "failed")
+    assert requires_failover(
+        update_counts(counts, rules, "failed", 200.0, paused=False, is_transient=True), rules, "failed"
+    )
 
 
 def test_group_leaves_a_node_on_which_transient_failures_never_end() -> None:
-    counts = Counts()
+    counts = RestartCounts()
     for now in range(0, 230, 10):
-        counts = came_online(
-            started(update_counts(counts, spec(), "failed", now, paused=False, is_transient=True), now)
+        counts = after_online(
+            after_start(update_counts(counts, spec(), "failed", now, paused=False, is_transient=True), now)
         )
-    assert gives_up(update_counts(counts, spec(), "failed", 230.0, paused=False, is_transient=True), spec(), "failed")
+    assert requires_failover(
+        update_counts(counts, spec(), "failed", 230.0, paused=False, is_transient=True), spec(), "failed"
+    )

@@ -90,7 +90,7 @@ def test_group_starts_without_its_provider_after_the_timeout_that_is_set() -> No
 @pytest.mark.conformance("PR-07")
 @pytest.mark.parametrize(("count", "needed"), [(None, 5), (0, 3), (2, 2), (9, 5)])
 def test_startup_count_decides_how_many_groups_make_a_group_set_ready(count: int | None, needed: int) -> None:
-    assert StartOrder.needed(GroupSetSpec(id="s", name="s", startup_count=count), 5) == needed
+    assert StartOrder.required_count(GroupSetSpec(id="s", name="s", startup_count=count), 5) == needed
 
 
 @pytest.mark.conformance("PR-08")

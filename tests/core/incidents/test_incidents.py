@@ -9,9 +9,9 @@ from in_memory.task_context import REPORT
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import StepContext
 from quorate.core.authority.timings import PROFILES
-from quorate.core.incidents.open_incident import EACH_GROUP_UP_TO
-from quorate.core.incidents.recorder import MAX_OPEN_S, REPORTS_S, IncidentRecorder
-from quorate.core.incidents.timeline import STAYS_S
+from quorate.core.incidents.open_incident import MAX_DETAILED_GROUPS
+from quorate.core.incidents.recorder import MAX_OPEN_S, REPORT_WAIT_S, IncidentRecorder
+from quorate.core.incidents.timeline import SETTLED_AFTER_S
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.incident import Incident, incident_sort_key
@@ -76,9 +76,9 @@ def told(incident: Incident) -> list[tuple[int, str, str]]:
 def test_incident_of_a_lost_node_lasts_from_its_last_heartbeat_to_the_last_start() -> None:
     seen = Watched()
     seen.suspected(2, 10.0)
-    assert not seen.book.under_way
+    assert not seen.book.in_progress
     seen.down(2, 10.75)
-    assert seen.book.under_way
+    assert seen.book.in_progress
     seen.decided("g", 10.76)
     seen.said("g", 10.8, states="starting")
     seen.said("g", 11.26)
@@ -123,7 +123,7 @@ def test_duration_of_an_incident_does_not_depend_on_the_clocks_of_other_nodes(wr
     seen.see(10.0, [keys.member(2)])
     seen.decided("g", 10.5)
     seen.said("g", 11.0)
-    seen.see(10.0 + REPORTS_S, [])  # other nodes could have had the same trouble
+    seen.see(10.0 + REPORT_WAIT_S, [])  # other nodes could have had the same trouble
     assert 3000 <= seen.one().duration_ms <= 3000 + (1000 * timings.takeover_bound_s + 1 if asked else 0)
 
 
@@ -216,7 +216,7 @@ def test_clean_stop_and_a_manual_move_are_not_incidents() -> None:
     seen.decided("g", 3.0)
     seen.said("g", 4.0)
     seen.down(2, 5.0, proof="released")
-    assert not seen.book.under_way
+    assert not seen.book.in_progress
     assert not seen.book.ended
 
 
@@ -233,7 +233,7 @@ def test_wait_for_a_required_proof_counts_as_fencing_time() -> None:
     seen.suspected(2, 10.0)
     seen.down(2, 10.5)
     seen.see(20.0, [])
-    assert seen.book.under_way
+    assert seen.book.in_progress
     seen.down(2, 30.0, proof="fenced")
     seen.decided("g", 30.25)
     seen.said("g", 31.0)
@@ -255,7 +255,7 @@ def test_return_of_a_node_during_its_incident_is_no_proof_that_it_runs_nothing()
 def test_incident_of_a_failed_resource_begins_with_its_first_failure() -> None:
     seen = Watched()
     seen.said("g", 1.0, states="failed")
-    assert not seen.book.under_way  # the resource may restart on its node
+    assert not seen.book.in_progress  # the resource may restart on its node
     seen.said("g", 2.5, states="failed", gives_up=GIVES_UP)
     seen.decided("g", 2.6)
     seen.said("g", 2.9, states="offline", stopped=True)
@@ -284,7 +284,7 @@ def test_successful_restart_is_not_part_of_a_later_incident() -> None:
     seen.said("g", 1.0, states="failed")
     seen.said("g", 2.0)
     seen.said("g", 9.0, states="failed", gives_up=GIVES_UP)
-    seen.see(9.0 + STAYS_S, [])
+    seen.see(9.0 + SETTLED_AFTER_S, [])
     assert seen.one().durations.detect_ms == 0  # the earlier failure was repaired, so it does not count
 
 
@@ -294,9 +294,9 @@ def test_incident_ends_as_failed_if_no_node_can_bring_the_group_online() -> None
     seen.see(0.5, [keys.member(1)])
     seen.book.ended.clear()
     seen.said("g", 1.0, states="failed", gives_up=GIVES_UP)
-    seen.see(1.0 + STAYS_S - 0.1, [])
-    assert seen.book.under_way
-    seen.see(1.0 + STAYS_S, [])
+    seen.see(1.0 + SETTLED_AFTER_S - 0.1, [])
+    assert seen.book.in_progress
+    seen.see(1.0 + SETTLED_AFTER_S, [])
     assert (seen.one().groups[0].outcome, seen.one().groups[0].owner) == ("failed", 2)
     assert "group g stayed down" in seen.one().sentence
 
@@ -304,21 +304,21 @@ def test_incident_ends_as_failed_if_no_node_can_bring_the_group_online() -> None
 def test_group_that_stays_failed_causes_only_one_incident() -> None:
     seen = Watched(nodes=2, failover_threshold=0)
     seen.said("g", 1.0, states="failed", gives_up=GIVES_UP)
-    seen.see(1.0 + STAYS_S, [])
+    seen.see(1.0 + SETTLED_AFTER_S, [])
     first = seen.one()
     seen.said("g", 20.0, states="failed", gives_up=GIVES_UP)
-    seen.see(20.0 + STAYS_S, [])
+    seen.see(20.0 + SETTLED_AFTER_S, [])
     assert seen.one() == first
     seen.said("g", 30.0)
     seen.said("g", 40.0, states="failed", gives_up=GIVES_UP)
-    seen.see(40.0 + STAYS_S, [])
+    seen.see(40.0 + SETTLED_AFTER_S, [])
     assert len(seen.book.ended) == 2
 
 
 def test_late_retry_that_fails_is_no_new_incident() -> None:
     seen = Watched(nodes=2, failover_threshold=0)
     seen.said("g", 1.0, states="failed", gives_up=GIVES_UP)
-    seen.see(1.0 + STAYS_S, [])
+    seen.see(1.0 + SETTLED_AFTER_S, [])
     seen.said("g", 31.0, states="starting")
     place = (seen.cluster.view.assignments["g"].record.owner, "g")
     known = seen.cluster.view.facts[place]
@@ -327,7 +327,7 @@ def test_late_retry_that_fails_is_no_new_incident() -> None:
         replace(known.record, resources=failed, gives_up=GIVES_UP), known.revision + 1
     )
     seen.see(32.0, [keys.status_group(*place)])
-    assert (seen.book.under_way, len(seen.book.ended)) == (False, 1)
+    assert (seen.book.in_progress, len(seen.book.ended)) == (False, 1)
 
 
 def test_failure_from_before_the_observer_started_is_not_an_incident() -> None:
@@ -336,7 +336,7 @@ def test_failure_from_before_the_observer_started_is_not_an_incident() -> None:
     seen.book = IncidentRecorder()
     seen.see(1.0, None)
     seen.said("g", 2.0, states="failed", gives_up=GIVES_UP)
-    assert not seen.book.under_way
+    assert not seen.book.in_progress
 
 
 def test_groups_that_fail_in_one_transaction_are_separate_incidents() -> None:
@@ -348,7 +348,7 @@ def test_groups_that_fail_in_one_transaction_are_separate_incidents() -> None:
         seen.cluster.view.facts[place] = Versioned(known.record, both)
     changed = [keys.status_group(2, group) for group in seen.groups]
     seen.see(1.0, changed)
-    seen.see(1.0 + STAYS_S, [])
+    seen.see(1.0 + SETTLED_AFTER_S, [])
     assert list(seen.book.ended) == [str(both), f"{both}.2"]
     assert sorted(seen.book.ended, key=incident_sort_key) == list(seen.book.ended)
     assert [incident.groups[0].name for incident in seen.book.ended.values()] == seen.groups
@@ -358,8 +358,8 @@ def test_incident_gives_the_reason_if_a_group_has_to_wait() -> None:
     seen = Watched(priority=0)
     seen.down(2, 1.0)
     seen.decided("g", 1.1)
-    assert seen.book.under_way  # the group may start soon: other groups may be making room for it
-    seen.see(1.1 + STAYS_S, [])
+    assert seen.book.in_progress  # the group may start soon: other groups may be making room for it
+    seen.see(1.1 + SETTLED_AFTER_S, [])
     (group,) = seen.one().groups
     assert (group.outcome, seen.one().durations.start_ms, seen.one().duration_ms) == ("on_hold", 0, 100)
     assert "the priority was 0" in group.why
@@ -383,7 +383,7 @@ def test_incident_includes_a_preempted_group_and_ignores_a_short_hold() -> None:
     seen.said("g", 1.2, states="offline", stopped=True)
     seen.decided("g", 1.3)
     seen.said("g", 2.0)
-    seen.see(1.1 + STAYS_S, [])
+    seen.see(1.1 + SETTLED_AFTER_S, [])
     assert {(one.name, one.outcome) for one in seen.one().groups} == {("g", "online"), ("low", "on_hold")}
 
 
@@ -391,7 +391,7 @@ def test_stop_of_a_node_is_not_an_incident() -> None:
     seen = Watched()
     seen.cluster.node(2, stopping=True)
     seen.down(2, 1.0, proof="ended")
-    assert not seen.book.under_way
+    assert not seen.book.in_progress
     assert not seen.book.ended
 
 
@@ -412,7 +412,7 @@ def test_loss_of_the_new_owner_during_a_takeover_is_a_separate_incident() -> Non
 
 
 def test_incident_with_many_groups_counts_all_and_lists_the_first_and_the_last() -> None:
-    many = EACH_GROUP_UP_TO + 10
+    many = MAX_DETAILED_GROUPS + 10
     seen = Watched(groups=many)
     seen.down(2, 1.0)
     for step, group in enumerate(seen.groups):
@@ -452,7 +452,7 @@ def test_failure_of_a_resource_that_is_not_critical_is_not_an_incident() -> None
     seen.cluster.put(keys.status_group(2, "g"), status)
     seen.see(1.0, [keys.status_group(2, "g")])
     seen.see(100.0, [])
-    assert not seen.book.under_way
+    assert not seen.book.in_progress
     assert not seen.book.ended
 
 

@@ -71,5 +71,5 @@ def test_interruption_that_began_before_this_node_watched_counts_from_its_start(
     cluster.status("h", states="failed")
     recorder.update(cluster.view, None, 20.0)
     for group in ("g", "h"):
-        recorder.begin_earlier(cluster.view, group, EARLIER)
+        recorder.backdate(cluster.view, group, EARLIER)
     assert (recorder.open, recorder.ended) == ({"h": EARLIER}, [EndedInterruption("g", EARLIER, 8.0)])

@@ -67,12 +67,12 @@ def test_record_of_a_move_names_its_request_and_says_how_long_the_group_was_away
     seen.cluster.intent("web", persistent_state=True, move=Move(id="move-web", to=2), clear_failures=1)
     seen.see(9.5, f"{keys.INTENT_GROUP}web")
     seen.move("web", 10.0, 2.5)
-    assert seen.recorder.under_way
+    assert seen.recorder.in_progress
     assert not seen.ended(12.6), "more groups could follow"
     made = seen.ended(12.5 + QUIET_S)
     assert {revision: lines(moves) for revision, moves in made.items()} == {request: [("web", 1, 2, "online", 2500)]}
     assert moves_sentence(seen.cluster.view, made[request]) == "group web moved from n1 to n2 in 2.5 s"
-    assert not seen.recorder.under_way
+    assert not seen.recorder.in_progress
 
 
 def test_drain_of_many_groups_makes_one_record_of_limited_size() -> None:
@@ -108,7 +108,7 @@ def test_moves_that_nobody_asked_for_and_offline_groups_are_not_recorded() -> No
     seen.cluster.intent("mail", persistent_state=False)
     seen.drain()
     seen.move("mail", 20.0, 1.0)
-    assert not seen.recorder.under_way
+    assert not seen.recorder.in_progress
     assert not seen.ended(100.0)
 
 
@@ -119,7 +119,7 @@ def test_move_that_began_before_the_observer_is_left_to_others() -> None:
     late = MoveRecorder()
     late.update(seen.cluster.view, None, 50.0)
     late.update(seen.cluster.view, [f"{keys.ASSIGNMENT}web"], 51.0)
-    assert not late.under_way
+    assert not late.in_progress
 
 
 def test_sentence_about_moves_names_the_groups_that_are_not_online() -> None:

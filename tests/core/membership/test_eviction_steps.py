@@ -11,13 +11,13 @@ from quorate.core.authority import purposes
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Heard, Order, Peer, Report
 from quorate.core.authority.timings import FAST
-from quorate.core.membership.admission_rules import barred, refusal
+from quorate.core.membership.admission_rules import admission_obstacle, barred_nodes
 from quorate.core.membership.eviction_steps import (
-    Commit,
+    EvictionCommit,
     EvictionWait,
-    bound_resources,
     may_leave,
     next_eviction_step,
+    pinned_resources,
     vote_obstacle,
 )
 from quorate.core.quorum.light_witness_view import is_evicted_and_down
@@ -42,11 +42,11 @@ def voting(cluster: Cluster, node: int, votes: int = 1, *, pending: bool = False
     cluster.put(f"{keys.SPEC_NODE}{node}", spec)
 
 
-def step(cluster: Cluster, member: int | None = None, node: int = 3) -> EvictionWait | Commit:
+def step(cluster: Cluster, member: int | None = None, node: int = 3) -> EvictionWait | EvictionCommit:
     return next_eviction_step(cluster.view, node, member, ["fact/3/node"], AT, 1000.0)
 
 
-def apply(cluster: Cluster, made: Commit) -> None:
+def apply(cluster: Cluster, made: EvictionCommit) -> None:
     """Carry out all writes at one revision, as the database does."""
     cluster.revision += 1
     changes = [
@@ -79,7 +79,7 @@ def test_eviction_removes_the_database_member_then_the_vote_then_the_records() -
     assert isinstance(step(cluster), EvictionWait)
     voting(cluster, 3, 0)
     last = step(cluster)
-    assert isinstance(last, Commit)
+    assert isinstance(last, EvictionCommit)
     assert last.removes
     apply(cluster, last)
     assert 3 not in cluster.view.nodes
@@ -98,7 +98,7 @@ def test_every_eviction_starts_a_replacement_of_the_shared_keys() -> None:
         voting(cluster, node, 0)
         asked(cluster, node)
         last = step(cluster, node=node)
-        assert isinstance(last, Commit)
+        assert isinstance(last, EvictionCommit)
         apply(cluster, last)
         assert cluster.view.key_change is not None
         assert cluster.view.key_change.record == KeyChange(number=number)
@@ -110,7 +110,7 @@ def test_last_step_of_an_eviction_is_guarded_by_the_records_it_depends_on() -> N
     voting(cluster, 3, 0)
     asked(cluster)
     last = step(cluster)
-    assert isinstance(last, Commit)
+    assert isinstance(last, EvictionCommit)
     guarded = {guard.key for guard in last.guards}
     assert guarded >= {keys.COORDINATOR, f"{keys.SPEC_NODE}3", f"{keys.INTENT_NODE}3", keys.member(3)}
 
@@ -126,7 +126,7 @@ def test_every_step_of_an_eviction_fits_into_a_transaction_in_a_large_cluster(gr
             keys.SPEC_GROUP + name, GroupSpec(id=name, name=name, preferred_owners=(3, 1), description=description)
         )
     statuses = [keys.status_group(3, group) for group in cluster.view.groups]
-    while isinstance(made := next_eviction_step(cluster.view, 3, None, statuses, AT, 1000.0), Commit):
+    while isinstance(made := next_eviction_step(cluster.view, 3, None, statuses, AT, 1000.0), EvictionCommit):
         assert max(len(made.writes), len(made.guards)) <= MAX_TXN_OPS
         assert sum(len(write.value) for write in made.writes if isinstance(write, Put)) < MAX_REQUEST_BYTES
         apply(cluster, made)
@@ -141,7 +141,7 @@ def test_node_that_never_started_can_be_evicted() -> None:
     voting(cluster, 3, 0)
     asked(cluster)
     last = step(cluster)
-    assert isinstance(last, Commit)
+    assert isinstance(last, EvictionCommit)
     assert last.removes
 
 
@@ -150,12 +150,12 @@ def test_eviction_removes_the_node_from_owner_lists_but_never_the_last_entry() -
     cluster.group("g", preferred_owners=(3, 1))
     cluster.resource("both", possible_owners=(3, 1))
     cluster.resource("only", possible_owners=(3,))
-    assert bound_resources(cluster.view, 3) == ("only",)
+    assert pinned_resources(cluster.view, 3) == ("only",)
     cluster.member(3, up=False)
     voting(cluster, 3, 0)
     asked(cluster)
     last = step(cluster)
-    assert isinstance(last, Commit)
+    assert isinstance(last, EvictionCommit)
     written = {write.key: write.value for write in last.writes if isinstance(write, Put)}
     assert decode(written[f"{keys.SPEC_GROUP}g"], GroupSpec).preferred_owners == (1,)
     assert decode(written[f"{keys.SPEC_RESOURCE}both"], ResourceSpec).possible_owners == (1,)
@@ -261,10 +261,10 @@ def test_node_that_is_being_evicted_is_not_admitted() -> None:
     cluster = Cluster()
     cluster.member(3, up=False)
     cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b"))
-    assert barred(cluster.view, 0.0) == frozenset()
+    assert barred_nodes(cluster.view, 0.0) == frozenset()
     asked(cluster)
-    assert barred(cluster.view, 0.0) == {3}
-    assert refusal(cluster.view, 4, 0.0) is not None, "a stranger"
+    assert barred_nodes(cluster.view, 0.0) == {3}
+    assert admission_obstacle(cluster.view, 4, 0.0) is not None, "a stranger"
 
 
 def started(cluster: Cluster, node: int, heard: tuple[Heard, ...] = ()) -> tuple[Membership, Report]:
@@ -321,10 +321,10 @@ def test_late_admission_of_a_node_is_void_once_the_node_is_evicted() -> None:
 def test_record_that_was_deleted_before_a_full_read_counts_as_changed() -> None:
     """After the deletion of a node's record, no old transaction can declare that node down any more (rule 8)."""
     view = Cluster().view.authority
-    assert not view.is_past(keys.member(9), view.position.revision)
-    assert view.is_past(keys.member(9), view.position.revision - 1)
-    assert not view.is_past(keys.member(2), view._revisions[keys.member(2)])
-    assert view.is_past(keys.member(2), view._revisions[keys.member(2)] - 1)
+    assert not view.changed_since(keys.member(9), view.position.revision)
+    assert view.changed_since(keys.member(9), view.position.revision - 1)
+    assert not view.changed_since(keys.member(2), view._revisions[keys.member(2)])
+    assert view.changed_since(keys.member(2), view._revisions[keys.member(2)] - 1)
 
 
 def test_node_intent_of_a_previous_version_can_be_read() -> None:

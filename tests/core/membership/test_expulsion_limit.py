@@ -6,9 +6,9 @@ from in_memory.small_views import Cluster
 
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.group import explain_group
-from quorate.core.fencing.targets import targets
-from quorate.core.membership.expulsion_limit import allowance, left
-from quorate.core.membership.quarantine import CommonOutage, failure_count_transaction
+from quorate.core.fencing.targets import fence_targets
+from quorate.core.membership.expulsion_limit import expulsion_budget, left
+from quorate.core.membership.quarantine import SharedOutageTracker, failure_count_transaction
 from quorate.model import keys
 from quorate.model.fencing import FenceDevice
 from quorate.model.membership import Attestation, JoinRequest, MemberRecord, NodeFailures, Proof, SuspicionRecord
@@ -36,7 +36,7 @@ def lose(cluster: Cluster, node: int, proof: Proof = "lease_over") -> None:
 
 def count(cluster: Cluster, wall_s: float) -> None:
     """Write the records of a coordinator, as a new coordinator would find them."""
-    _, writes = failure_count_transaction(cluster.view, wall_s, CommonOutage())
+    _, writes = failure_count_transaction(cluster.view, wall_s, SharedOutageTracker())
     for write in writes:
         number = int(write.key.removeprefix(keys.NODE_FAILURES))
         known = cluster.view.node_failures.get(number)
@@ -57,7 +57,7 @@ def test_lost_node_counts_against_the_expulsion_limit_until_the_period_is_over()
     assert left(cluster.view, 1000.0) == 1
     lose(cluster, 4, "ended")
     count(cluster, 1100.0)
-    found = allowance(cluster.view, 1599.0)
+    found = expulsion_budget(cluster.view, 1599.0)
     assert found is not None
     assert (found.left, found.used, found.until_s) == (0, 2, 1600.0)
     assert left(cluster.view, 1601.0) == 1
@@ -100,9 +100,9 @@ def test_no_more_nodes_are_fenced_than_the_expulsion_limit_allows() -> None:
             keys.member(node), MemberRecord(node=node, state="up", incarnation=f"{node}.a", suspicion=suspicion)
         )
     cluster.view.authority.expulsions_left = 2
-    assert [target.node for target in targets(cluster.view, 1, leads=True)] == [4]
+    assert [target.node for target in fence_targets(cluster.view, 1, leads=True)] == [4]
     cluster.view.authority.expulsions_left = None
-    assert [target.node for target in targets(cluster.view, 1, leads=True)] == [4, 5]
+    assert [target.node for target in fence_targets(cluster.view, 1, leads=True)] == [4, 5]
 
 
 def test_explanation_says_that_failover_is_suspended_by_the_expulsion_limit() -> None:

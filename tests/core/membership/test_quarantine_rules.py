@@ -7,13 +7,13 @@ from hypothesis import given
 from hypothesis import strategies as some
 from in_memory.small_views import Cluster
 
-from quorate.core.membership.admission_rules import barred, is_needed, refusal
+from quorate.core.membership.admission_rules import admission_obstacle, barred_nodes, overrides_quarantine
 from quorate.core.membership.quarantine import (
-    CommonOutage,
+    SharedOutageTracker,
     failure_count_transaction,
     failures_of,
-    is_uncounted,
-    quarantine,
+    has_uncounted_failure,
+    quarantine_of,
 )
 from quorate.model import keys
 from quorate.model.base import decode
@@ -44,7 +44,7 @@ def end(cluster: Cluster, node: int, life: str, proof: Proof = "lease_over") -> 
 
 def count(cluster: Cluster, wall_s: float) -> int:
     """Count failures as the coordinator does at that time. Return how many records it writes."""
-    guards, writes = failure_count_transaction(cluster.view, wall_s, CommonOutage())
+    guards, writes = failure_count_transaction(cluster.view, wall_s, SharedOutageTracker())
     for write in writes:
         cluster.put(write.key, decode(write.value, NodeFailures))
     assert bool(guards) == bool(writes)
@@ -61,15 +61,15 @@ def fail(cluster: Cluster, node: int, *times: float) -> None:
 def test_node_that_fails_too_often_within_an_hour_is_quarantined_for_the_duration() -> None:
     cluster = made()
     fail(cluster, 3, 0.0, 1000.0)
-    assert quarantine(cluster.view, 3, 1000.0) is None
+    assert quarantine_of(cluster.view, 3, 1000.0) is None
     fail(cluster, 3, 3500.0)
-    found = quarantine(cluster.view, 3, 3500.0)
+    found = quarantine_of(cluster.view, 3, 3500.0)
     assert found is not None
     assert (found.failures, found.until_s) == (3, 3500.0 + 7200.0)
     cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.z"))
     for wall_s, out in ((3500.0, True), (10_699.0, True), (10_700.0, False), (1e9, False)):
-        assert (barred(cluster.view, wall_s) == {3}) is out
-    reason = refusal(cluster.view, 3, 3500.0)
+        assert (barred_nodes(cluster.view, wall_s) == {3}) is out
+    reason = admission_obstacle(cluster.view, 3, 3500.0)
     assert reason is not None
     assert (reason.code, reason.detail) == ("node_quarantined", "3")
 
@@ -78,22 +78,22 @@ def test_node_that_fails_too_often_within_an_hour_is_quarantined_for_the_duratio
 def test_quarantine_follows_the_threshold_and_the_duration_that_are_set() -> None:
     cluster = made(threshold=5, duration_s=60)
     fail(cluster, 3, 1.0, 2.0, 3.0, 4.0)
-    assert barred(cluster.view, 4.0) == set()
+    assert barred_nodes(cluster.view, 4.0) == set()
     fail(cluster, 3, 5.0)
     cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.z"))
-    assert [barred(cluster.view, wall_s) for wall_s in (5.0, 64.0, 65.0)] == [{3}, {3}, set()]
+    assert [barred_nodes(cluster.view, wall_s) for wall_s in (5.0, 64.0, 65.0)] == [{3}, {3}, set()]
 
 
 def test_node_is_not_quarantined_if_its_failures_are_further_apart() -> None:
     cluster = made()
     fail(cluster, 3, 0.0, 1800.0, 3600.0, 5400.0, 7200.0)
-    assert quarantine(cluster.view, 3, 7200.0) is None
+    assert quarantine_of(cluster.view, 3, 7200.0) is None
 
 
 def test_failure_of_a_node_is_counted_only_once() -> None:
     cluster = made()
     end(cluster, 3, "a")
-    guards, _ = failure_count_transaction(cluster.view, 5.0, CommonOutage())
+    guards, _ = failure_count_transaction(cluster.view, 5.0, SharedOutageTracker())
     assert Unchanged(keys.member(3), cluster.view.authority.members[3].revision) in guards
     assert keys.COORDINATOR in {guard.key for guard in guards}
     assert count(cluster, 5.0) == 1
@@ -106,10 +106,10 @@ def test_failed_node_is_not_admitted_before_its_failure_is_counted() -> None:
     cluster = made()
     cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.b"))
     end(cluster, 3, "a")
-    assert is_uncounted(cluster.view, 3)
-    assert barred(cluster.view, 0.0) == {3}
+    assert has_uncounted_failure(cluster.view, 3)
+    assert barred_nodes(cluster.view, 0.0) == {3}
     count(cluster, 0.0)
-    assert barred(cluster.view, 0.0) == frozenset()
+    assert barred_nodes(cluster.view, 0.0) == frozenset()
 
 
 def test_clean_stop_does_not_count_as_a_failure() -> None:
@@ -117,14 +117,14 @@ def test_clean_stop_does_not_count_as_a_failure() -> None:
     for life in "abcdef":
         end(cluster, 3, life, proof="released")
         assert count(cluster, 1.0) == 0
-    assert barred(cluster.view, 1.0) == frozenset()
+    assert barred_nodes(cluster.view, 1.0) == frozenset()
 
 
 def test_quarantine_threshold_0_disables_the_quarantine() -> None:
     cluster = made(threshold=0)
     fail(cluster, 3, *map(float, range(10)))
     assert failures_of(cluster.view, 3) == NodeFailures()
-    assert quarantine(cluster.view, 3, 10.0) is None
+    assert quarantine_of(cluster.view, 3, 10.0) is None
 
 
 def test_quarantine_ends_at_once_when_the_failures_are_cleared() -> None:
@@ -132,7 +132,7 @@ def test_quarantine_ends_at_once_when_the_failures_are_cleared() -> None:
     fail(cluster, 3, 1.0, 2.0, 3.0)
     kept = failures_of(cluster.view, 3)
     cluster.put(f"{keys.NODE_FAILURES}3", NodeFailures(last_counted=kept.last_counted))
-    assert quarantine(cluster.view, 3, 3.0) is None
+    assert quarantine_of(cluster.view, 3, 3.0) is None
     assert count(cluster, 4.0) == 0, "what was cleared is not counted again"
 
 
@@ -140,17 +140,17 @@ def test_quarantined_node_is_admitted_if_the_quorum_needs_it() -> None:
     cluster = made()
     fail(cluster, 3, 1.0, 2.0, 3.0)
     cluster.put(keys.join(3), JoinRequest(node=3, incarnation="3.z"))
-    assert barred(cluster.view, 3.0) == {3}
+    assert barred_nodes(cluster.view, 3.0) == {3}
     end(cluster, 2, "x", proof="released")
-    assert is_needed(cluster.view, 3, 0.0)
-    assert barred(cluster.view, 3.0) == frozenset()
+    assert overrides_quarantine(cluster.view, 3, 0.0)
+    assert barred_nodes(cluster.view, 3.0) == frozenset()
 
 
 def test_node_of_a_two_node_cluster_is_never_kept_out() -> None:
     cluster = made(2)
     fail(cluster, 2, 1.0, 2.0, 3.0)
     cluster.put(keys.join(2), JoinRequest(node=2, incarnation="2.z"))
-    assert barred(cluster.view, 3.0) == frozenset()
+    assert barred_nodes(cluster.view, 3.0) == frozenset()
 
 
 @given(
@@ -164,7 +164,7 @@ def test_node_is_quarantined_only_after_enough_failures_and_not_for_too_long(
 ) -> None:
     cluster = made(threshold=threshold, duration_s=duration_s)
     fail(cluster, 3, *sorted(failures))
-    found = quarantine(cluster.view, 3, wall_s)
+    found = quarantine_of(cluster.view, 3, wall_s)
     newest = max(failures)
     near = [at for at in failures if newest - at < HOUR_S]
     if found is None:

@@ -12,8 +12,8 @@ from quorate.core.authority import purposes
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Heard, Order, Peer, Report
 from quorate.core.authority.timings import FAST
-from quorate.core.membership.admission_rules import barred, refusal
-from quorate.core.membership.versions import Range, cluster_range, incompatibility
+from quorate.core.membership.admission_rules import admission_obstacle, barred_nodes
+from quorate.core.membership.versions import ReleaseRange, incompatibility, release_range
 from quorate.model import keys
 from quorate.model.membership import JoinRequest
 from quorate.model.nodes import ClusterSpec
@@ -45,8 +45,8 @@ def test_version_in_the_code_is_that_of_the_package() -> None:
 
 
 def test_cluster_works_with_the_releases_that_all_active_nodes_support() -> None:
-    assert cluster_range(()) is None
-    assert cluster_range([runs(3, 2), runs(2, 1)]) == Range(highest=2, lowest=2)
+    assert release_range(()) is None
+    assert release_range([runs(3, 2), runs(2, 1)]) == ReleaseRange(highest=2, lowest=2)
 
 
 @pytest.mark.conformance("CF-05", "UP-01")
@@ -72,7 +72,7 @@ def test_node_is_admitted_only_if_its_release_works_with_all_active_nodes(
     node = len(active) + 1
     assert (incompatibility(cluster.view, node, runs(*offered)) == "") is fits
     cluster.put(keys.join(node), JoinRequest(node=node, incarnation="z", software=runs(*offered)))
-    reason = refusal(cluster.view, node, 0.0)
+    reason = admission_obstacle(cluster.view, node, 0.0)
     assert (reason is None) is fits
     assert reason is None or (reason.code == "software_incompatible" and reason.detail)
 
@@ -103,7 +103,7 @@ def admissions(cluster: Cluster, node: int) -> list[purposes.Admit]:
             serial=order.serial, now=now, incarnation="1.a", lease_until=now + 1, ended="", released_epoch=0,
             acting=True, heard=(peer,), order=order,
         )  # fmt: skip
-        cluster.view.authority.barred = barred(cluster.view, now)
+        cluster.view.authority.barred = barred_nodes(cluster.view, now)
         membership.adopt(report)
         made = membership.step(now, cluster.view.authority, report, frozenset())
         order = made.order

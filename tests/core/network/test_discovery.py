@@ -10,7 +10,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 from in_memory.small_views import Cluster
 
-from quorate.core.network.discovery import Findings, discover, metrics, networks_without_heartbeats, reportable
+from quorate.core.network.discovery import (
+    DiscoveryResult,
+    discover,
+    network_metrics,
+    networks_without_heartbeats,
+    reportable_adapters,
+)
 from quorate.model import keys
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.topology import AdaptersStatus, AdapterStatus, NetworkSpec
@@ -32,7 +38,7 @@ def report(cluster: Cluster, node: int, **cards: str) -> None:
     cluster.put(keys.status(node, "adapters"), AdaptersStatus(node=node, incarnation=f"{node}.a", adapters=adapters))
 
 
-def adopt(cluster: Cluster) -> Findings:
+def adopt(cluster: Cluster) -> DiscoveryResult:
     """Record the networks that were found, as the coordinator does. After that nothing new is found."""
     found = discover(cluster.view)
     for network in found.networks:
@@ -43,7 +49,7 @@ def adopt(cluster: Cluster) -> Findings:
     return found
 
 
-def names(found: Findings) -> dict[str, tuple[str, tuple[str, ...]]]:
+def names(found: DiscoveryResult) -> dict[str, tuple[str, tuple[str, ...]]]:
     return {spec.name: (spec.role, spec.prefixes) for spec in found.networks}
 
 
@@ -147,7 +153,7 @@ def test_addresses_that_do_not_belong_to_a_network_of_nodes_are_not_reported() -
         AdapterStatus(name="eth0", addresses=("10.77.1.1/24",)),
         AdapterStatus(name="dummy0", addresses=("100.64.9.1/32", "169.254.3.4/16")),
     ]
-    kept = reportable(made.view, cards)
+    kept = reportable_adapters(made.view, cards)
     assert {card.name: card.addresses for card in kept} == {"eth0": ("10.77.1.1/24",), "eth1": ("10.77.9.1/24",)}
 
 
@@ -157,7 +163,7 @@ def test_network_uses_the_metric_that_is_set_or_else_one_that_the_cluster_choose
     for name, fields in {"a": {}, "b": {"role": "cluster"}, "c": {"metric": 7, "auto_metric": False}}.items():
         spec = NetworkSpec(id=name, name=name, prefixes=(f"192.0.2.{ord(name)}/32",), **fields)  # type: ignore[arg-type]
         made.put(keys.SPEC_NETWORK + name, spec)
-    assert metrics(made.view) == {"a": 100, "b": 90, "c": 7}
+    assert network_metrics(made.view) == {"a": 100, "b": 90, "c": 7}
 
 
 @given(st.lists(st.tuples(st.integers(1, 3), st.integers(0, 3), st.integers(1, 9)), max_size=12))

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from quorate.core.authority.heartbeat_intervals import Paces
+from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.messages import Heartbeat, Peer
-from quorate.core.authority.timings import Pace, in_force
+from quorate.core.authority.timings import HeartbeatTiming, effective_timings
 from quorate.core.network.liveness import PeerMonitor
 
 S = 0.6
@@ -20,7 +20,7 @@ def beat(serial: int, incarnation: str = "2.a") -> Heartbeat:
 
 def heard(*rounds: str) -> PeerMonitor:
     """Receive one heartbeat every 200 ms, from 0.0 on. Each word names the networks that brought the heartbeat."""
-    links = PeerMonitor(Paces(Pace(S / 3, S)))
+    links = PeerMonitor(PeerTimings(HeartbeatTiming(S / 3, S)))
     for serial, networks in enumerate(rounds):
         for network in networks:
             links.record_heartbeat(beat(serial), network, 1, serial * BEAT)
@@ -41,7 +41,7 @@ def test_network_is_lost_if_two_heartbeats_came_only_over_another_network() -> N
 
 def test_long_lease_does_not_delay_the_change_to_another_network() -> None:
     links = heard("ab", "ab", "b", "b", "b")
-    links.set_intervals(Paces(in_force("default", round(1000 * BEAT), lease_ms=35_000).pace))
+    links.set_intervals(PeerTimings(effective_timings("default", round(1000 * BEAT), lease_ms=35_000).pace))
     assert links.alive_networks(2, BEAT + S) == ("b",)
     assert links.alive_networks(2, 5.0) == ("b",), "the last network counts until the node is suspected"
 
@@ -75,9 +75,9 @@ def test_first_heartbeat_of_a_restarted_sentinel_counts_at_once() -> None:
 def test_silence_of_a_node_does_not_include_time_when_the_observer_was_frozen() -> None:
     links = heard("a")
     links.watch((Peer(2, "2.a"),), 0.0)
-    links.stalled(5.0, 5.1)
-    assert links.silent(5.0 + S - 0.01) == ()
-    assert links.silent(5.0 + S + 0.01) == (Peer(2, "2.a"),)
+    links.record_stall(5.0, 5.1)
+    assert links.silent_peers(5.0 + S - 0.01) == ()
+    assert links.silent_peers(5.0 + S + 0.01) == (Peer(2, "2.a"),)
 
 
 def test_silent_node_is_noticed_even_if_the_observer_freezes_again_and_again() -> None:
@@ -85,5 +85,5 @@ def test_silent_node_is_noticed_even_if_the_observer_freezes_again_and_again() -
     links = heard("a")
     links.watch((Peer(2, "2.a"),), 0.0)
     for tenth in range(1, 50):
-        links.stalled(0.075, tenth * 0.1)
-    assert links.silent(5.0) == (Peer(2, "2.a"),)
+        links.record_stall(0.075, tenth * 0.1)
+    assert links.silent_peers(5.0) == (Peer(2, "2.a"),)

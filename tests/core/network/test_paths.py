@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import pytest
 
-from quorate.core.authority.heartbeat_intervals import Paces
-from quorate.core.authority.timings import Pace
-from quorate.core.network.paths import WINDOW, PathState, PeerPaths, has_healed
+from quorate.core.authority.heartbeat_intervals import PeerTimings
+from quorate.core.authority.timings import HeartbeatTiming
+from quorate.core.network.paths import LOSS_WINDOW, PathState, PeerPaths, has_path_recovered
 
 BEAT, S = 0.2, 0.6
 
 
 def made() -> PeerPaths:
-    paths = PeerPaths(Paces(Pace(BEAT, S)))
-    paths.learn({2: ("a", "b"), 3: ("a",)}, 0.0)
+    paths = PeerPaths(PeerTimings(HeartbeatTiming(BEAT, S)))
+    paths.set_paths({2: ("a", "b"), 3: ("a",)}, 0.0)
     return paths
 
 
@@ -29,23 +29,23 @@ def test_a_silent_path_is_lost_after_the_threshold_and_not_before() -> None:
         paths.heard(2, "b", 7, serial, serial * BEAT)
     last = 10 * BEAT
     paths.heard(2, "b", 7, 11, last + BEAT)
-    assert not paths.check_time(last + S - 0.001) or paths.lost() == {(3, "a")}
+    assert not paths.detect_lost_paths(last + S - 0.001) or paths.lost_paths() == {(3, "a")}
     assert state(paths, last + S - 0.001).heard
-    assert paths.check_time(last + S)
+    assert paths.detect_lost_paths(last + S)
     assert not state(paths, last + S).heard
     assert state(paths, last + S, network="b").heard, "the other path of the same node goes on"
 
 
 def test_new_path_is_lost_only_after_the_whole_suspicion_time() -> None:
     paths = made()
-    assert not paths.check_time(S - 0.001)
-    assert paths.check_time(S)
-    assert paths.lost() == {(2, "a"), (2, "b"), (3, "a")}
+    assert not paths.detect_lost_paths(S - 0.001)
+    assert paths.detect_lost_paths(S)
+    assert paths.lost_paths() == {(2, "a"), (2, "b"), (3, "a")}
 
 
 def test_a_lost_path_is_back_with_the_next_heartbeat() -> None:
     paths = made()
-    paths.check_time(1.0)
+    paths.detect_lost_paths(1.0)
     assert paths.heard(3, "a", 1, 1, 1.1)
     assert not paths.heard(3, "a", 1, 2, 1.3)
     assert state(paths, 1.3, node=3).heard
@@ -59,7 +59,7 @@ def test_last_heartbeats_of_a_lost_path_are_kept(length: int, kept: int) -> None
     for serial in range(1, 101):
         paths.heard(2, "a", 7, serial, serial * BEAT)
     assert state(paths, 20.0).history == ()
-    paths.check_time(21.0)
+    paths.detect_lost_paths(21.0)
     history = state(paths, 21.0).history
     assert len(history) == kept
     if kept:
@@ -73,7 +73,7 @@ def test_lost_heartbeats_of_a_path_are_counted_by_comparison_with_other_paths() 
         if serial % 4:
             paths.heard(2, "a", 7, serial, serial * BEAT)
         paths.heard(2, "b", 7, serial, serial * BEAT)
-    assert (state(paths, 40.0).expected, state(paths, 40.0).missing) == (WINDOW, WINDOW // 4)
+    assert (state(paths, 40.0).expected, state(paths, 40.0).missing) == (LOSS_WINDOW, LOSS_WINDOW // 4)
     assert state(paths, 40.0, network="b").missing == 0
 
 
@@ -82,7 +82,7 @@ def test_lost_heartbeats_of_a_silent_node_are_calculated_from_the_time() -> None
     for serial in range(1, 101):
         paths.heard(2, "a", 7, serial, serial * BEAT)
     assert state(paths, 20.0 + 11.5 * BEAT).missing == 10
-    assert state(paths, 20.0 + 1000 * BEAT).missing == WINDOW
+    assert state(paths, 20.0 + 1000 * BEAT).missing == LOSS_WINDOW
 
 
 def test_heartbeat_counters_of_a_path_start_again_when_the_sender_restarts() -> None:
@@ -96,25 +96,25 @@ def test_heartbeat_counters_of_a_path_start_again_when_the_sender_restarts() -> 
 def test_round_trip_time_is_smoothed_and_negative_values_are_ignored() -> None:
     paths = made()
     assert state(paths, 0.0).round_trip_us == -1
-    paths.measured(2, "a", 0.001)
+    paths.record_round_trip(2, "a", 0.001)
     assert state(paths, 0.0).round_trip_us == 1000
-    paths.measured(2, "a", 0.009)
+    paths.record_round_trip(2, "a", 0.009)
     assert state(paths, 0.0).round_trip_us == 2000
-    paths.measured(2, "a", -0.5)  # the clock jumped, so the value is ignored
+    paths.record_round_trip(2, "a", -0.5)  # the clock jumped, so the value is ignored
     assert state(paths, 0.0).round_trip_us == 2000
 
 
 def test_path_is_not_lost_because_the_observer_was_frozen() -> None:
     paths = made()
     paths.heard(2, "a", 7, 1, 0.1)
-    paths.stalled(50.0)
-    assert not paths.check_time(50.0 + S - 0.001)
-    assert paths.check_time(50.0 + S)
+    paths.record_stall(50.0)
+    assert not paths.detect_lost_paths(50.0 + S - 0.001)
+    assert paths.detect_lost_paths(50.0 + S)
 
 
 def test_removed_paths_are_forgotten_and_heartbeats_over_unknown_paths_are_ignored() -> None:
     paths = made()
-    paths.learn({2: ("a",)}, 1.0)
+    paths.set_paths({2: ("a",)}, 1.0)
     assert [(s.node, s.network) for s in paths.states(1.0)] == [(2, "a")]
     assert not paths.heard(9, "z", 1, 1, 1.0)
 
@@ -134,5 +134,5 @@ def test_only_a_path_that_was_lost_before_counts_as_healed() -> None:
         return PathState(2, network, heard, 0, 0, expected=0, missing=0)
 
     before = (path("a", heard=True), path("b", heard=False))
-    assert has_healed(before, (path("a", heard=False), path("b", heard=True)))
-    assert not has_healed(before, (*before, path("new", heard=True)))
+    assert has_path_recovered(before, (path("a", heard=False), path("b", heard=True)))
+    assert not has_path_recovered(before, (*before, path("new", heard=True)))

@@ -2,50 +2,50 @@
 
 from __future__ import annotations
 
-from quorate.core.authority.heartbeat_intervals import Paces
-from quorate.core.authority.timings import DEFAULT, in_force
-from quorate.core.network.paths import LARGE_EVERY, LARGE_MISSED_LIMIT, PathState, PeerPaths, best_networks_first
-from quorate.core.network.routes import BETTER_AFTER_S, RouteChoice
+from quorate.core.authority.heartbeat_intervals import PeerTimings
+from quorate.core.authority.timings import DEFAULT, effective_timings
+from quorate.core.network.paths import LARGE_MISSED_LIMIT, MTU_PROBE_EVERY, PathState, PeerPaths, best_networks_first
+from quorate.core.network.routes import HOLD_DOWN_S, RouteSelector
 
 BOTH = ("a", "b")
 
 
 def test_database_leaves_a_network_that_loses_large_packets_at_once() -> None:
-    choice = RouteChoice()
-    choice.moved(2, "a")
+    choice = RouteSelector()
+    choice.record_route(2, "a")
     assert choice.candidates(2, BOTH, BOTH, ("b",), 1.0)[0] == "b"
 
 
 def test_a_network_that_loses_large_packets_is_used_if_there_is_no_other() -> None:
-    choice = RouteChoice()
+    choice = RouteSelector()
     assert choice.candidates(2, BOTH, ("a",), (), 1.0)[0] == "a"
-    choice.moved(2, "a")
+    choice.record_route(2, "a")
     assert choice.candidates(2, BOTH, ("a",), (), 2.0) == ()
 
 
 def test_preferred_network_is_used_again_after_it_carried_large_packets_for_a_time() -> None:
-    choice = RouteChoice()
+    choice = RouteSelector()
     choice.metrics = {"a": 90, "b": 100}
-    choice.moved(2, "b")
+    choice.record_route(2, "b")
     assert choice.candidates(2, BOTH, BOTH, BOTH, 10.0) == ()
-    assert choice.candidates(2, BOTH, BOTH, BOTH, 10.0 + BETTER_AFTER_S)[0] == "a"
+    assert choice.candidates(2, BOTH, BOTH, BOTH, 10.0 + HOLD_DOWN_S)[0] == "a"
 
 
 def test_both_nodes_of_a_pair_settle_on_the_same_one_of_equal_networks() -> None:
     """With rp_filter=1, each would drop the packets of the other for as long as their choices differ."""
     settled = set()
     for heard in (("a", "b", "c"), ("c", "b", "a")):
-        choice = RouteChoice()
-        for now, working in ((0.0, heard[:1]), (0.1, heard), (0.2 + BETTER_AFTER_S, heard)):
+        choice = RouteSelector()
+        for now, working in ((0.0, heard[:1]), (0.1, heard), (0.2 + HOLD_DOWN_S, heard)):
             for network in choice.candidates(2, heard, working, working, now)[:1]:
-                choice.moved(2, network)
+                choice.record_route(2, network)
         settled.add(choice.chosen[2])
     assert len(settled) == 1
 
 
 def test_silent_path_is_checked_as_soon_with_a_long_lease() -> None:
-    found = PeerPaths(Paces(in_force("default", lease_ms=35_000).pace))
-    found.learn({2: ("a",)}, 0.0)
+    found = PeerPaths(PeerTimings(effective_timings("default", lease_ms=35_000).pace))
+    found.set_paths({2: ("a",)}, 0.0)
     found.heard(2, "a", 1, 1, 1.0)
     assert [found.is_any_late(1.0 + silent_s) for silent_s in (DEFAULT.heartbeat_s, DEFAULT.suspicion_s)] == [
         False,
@@ -55,16 +55,16 @@ def test_silent_path_is_checked_as_soon_with_a_long_lease() -> None:
 
 def paths() -> PeerPaths:
     """Return paths on which all datagrams arrive."""
-    made = PeerPaths(Paces(DEFAULT.pace))
-    made.learn({2: BOTH}, 0.0)
+    made = PeerPaths(PeerTimings(DEFAULT.pace))
+    made.set_paths({2: BOTH}, 0.0)
     for serial in range(1, 41):
-        made.record_size(2, "a", large=serial % LARGE_EVERY == 0, peer_gets_large=True)
+        made.record_size(2, "a", large=serial % MTU_PROBE_EVERY == 0, peer_gets_large=True)
     return made
 
 
 def test_path_is_not_reported_after_the_loss_of_one_large_datagram() -> None:
     found = paths()
-    for _ in range(2 * LARGE_EVERY):
+    for _ in range(2 * MTU_PROBE_EVERY):
         found.record_size(2, "a", large=False, peer_gets_large=True)
     assert not found.loses_large_packets(2, "a")
 
@@ -83,7 +83,7 @@ def test_path_loses_large_packets_if_the_peer_reports_that_it_gets_none() -> Non
     found = paths()
     found.record_size(2, "a", large=True, peer_gets_large=False)
     assert found.loses_large_packets(2, "a")
-    assert found.gets_large(2, "a"), "those of the peer arrive here"
+    assert found.receives_large_packets(2, "a"), "those of the peer arrive here"
 
 
 def test_networks_are_tried_in_the_order_of_their_state() -> None:

@@ -30,7 +30,7 @@ class Machine:
 
     def beats(self, receiver: Machine, now: float, network: str = "a") -> Envelope:
         """Return the envelope of a heartbeat that is sent at this true time."""
-        return self.sessions.address(receiver.node, network, now + self.clock)
+        return self.sessions.envelope_for(receiver.node, network, now + self.clock)
 
     def hears(self, sender: Machine, envelope: Envelope, sent: float, now: float, network: str = "a") -> bool:
         """Receive a heartbeat of `sender` and answer it. Return True if it proves that the sender is alive."""
@@ -40,12 +40,14 @@ class Machine:
         self, sender: Machine, envelope: Envelope, sent: float, now: float, network: str = "a", *, answers: bool = True
     ) -> Receipt:
         """Receive a heartbeat of `sender`. If `answers` is False, the answer goes to another machine."""
-        receipt = self.sessions.heartbeat(
+        receipt = self.sessions.check_heartbeat(
             envelope, sender.node, sender.life, sent + sender.clock, network, now + self.clock, S
         )
         if receipt.needs_reply and answers:
             back = self.sessions.reply_envelope(envelope, sent + sender.clock)
-            sender.sessions.heartbeat(back, self.node, self.life, now + self.clock, network, now + sender.clock, S)
+            sender.sessions.check_heartbeat(
+                back, self.node, self.life, now + self.clock, network, now + sender.clock, S
+            )
         return receipt
 
     @property
@@ -260,19 +262,19 @@ def test_acknowledgement_counts_once_and_only_from_the_present_session() -> None
     old = previous.beats(other, now)
     now = acquainted(one, other, now)
     envelope = one.beats(other, now)
-    assert not other.sessions.acknowledgement(old, 1, "a")
-    assert other.sessions.acknowledgement(envelope, 1, "a")
-    assert not other.sessions.acknowledgement(envelope, 1, "a")
-    assert other.sessions.acknowledgement(envelope, 1, "b"), "the same acknowledgement comes over every network"
+    assert not other.sessions.accept_acknowledgement(old, 1, "a")
+    assert other.sessions.accept_acknowledgement(envelope, 1, "a")
+    assert not other.sessions.accept_acknowledgement(envelope, 1, "a")
+    assert other.sessions.accept_acknowledgement(envelope, 1, "b"), "the same acknowledgement comes over every network"
 
 
 def test_nodes_stop_answering_each_other_if_the_path_is_slower_than_suspicion() -> None:
     """Once, two nodes answered each other without end, and every heartbeat started another such exchange."""
     one, other = PeerSessions(11), PeerSessions(22)
-    sender, receiver, at, envelope = (1, one), (2, other), 10.0, one.address(2, "a", 10.0)
+    sender, receiver, at, envelope = (1, one), (2, other), 10.0, one.envelope_for(2, "a", 10.0)
     for _ in range(5):
         arrived = at + 2 * S
-        receipt = receiver[1].heartbeat(envelope, sender[0], SenderIdentity("x", "b"), at, "a", arrived, S)
+        receipt = receiver[1].check_heartbeat(envelope, sender[0], SenderIdentity("x", "b"), at, "a", arrived, S)
         if not receipt.needs_reply:
             return
         envelope, at = receiver[1].reply_envelope(envelope, at), arrived

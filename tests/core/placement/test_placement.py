@@ -10,8 +10,8 @@ from in_memory.small_views import Cluster
 
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.group import explain_group
-from quorate.core.placement.choose import Placement, place
-from quorate.core.placement.ranking import Mode
+from quorate.core.placement.choose import Placement, rank_nodes
+from quorate.core.placement.ranking import PlacementMode
 from quorate.core.reasons import format_reason
 from quorate.model.messages.reasons import REASONS
 
@@ -30,7 +30,7 @@ class Drawn:
     preferred: tuple[int, ...]
     loads: tuple[int, ...]
     """The owners of other groups."""
-    mode: Mode
+    mode: PlacementMode
     owner: int
     without: frozenset[int]
 
@@ -82,7 +82,7 @@ def written(world: Drawn) -> Cluster:
 
 def asked(world: Drawn, cluster: Cluster) -> Placement:
     group = cluster.view.groups["g"].record
-    return place(cluster.view, group, world.mode, owner=world.owner, without=world.without)
+    return rank_nodes(cluster.view, group, world.mode, owner=world.owner, without=world.without)
 
 
 @given(drawn())
@@ -130,7 +130,7 @@ def test_placement_gives_the_reason_for_each_node_if_no_node_is_possible() -> No
     cluster.group()
     cluster.member(1, up=False)
     cluster.node(2, paused=True)
-    placement = place(cluster.view, cluster.view.groups["g"].record, "place")
+    placement = rank_nodes(cluster.view, cluster.view.groups["g"].record, "place")
     assert placement.best is None
     assert [(reason.node, reason.code) for reason in placement.against] == [(1, "node_down"), (2, "node_paused")]
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.placement.choose import Placement, place, placement_violation
-from quorate.core.placement.preemption import room_for
-from quorate.core.placement.ranking import Mode
+from quorate.core.placement.choose import Placement, placement_violation, rank_nodes
+from quorate.core.placement.preemption import plan_preemption
+from quorate.core.placement.ranking import PlacementMode
 from quorate.core.placement.state import PlacementState
 from quorate.model import keys
 from quorate.model.nodes import ClusterSpec, NodeSpec
@@ -16,7 +16,7 @@ from quorate.model.resources.workload import Assignment, GroupSpec
 
 def preempted_groups(placement_state: PlacementState, group: GroupSpec) -> tuple[str, ...]:
     """Return the groups that must be preempted for this group."""
-    room = room_for(placement_state, group)
+    room = plan_preemption(placement_state, group)
     return room.preempted_groups if room is not None else ()
 
 
@@ -36,8 +36,10 @@ def hosted(cluster: Cluster, group: str, node: int, **spec: object) -> None:
     cluster.assigned(node, group)
 
 
-def asked(cluster: Cluster, mode: Mode = "place", owner: int = 0, without: frozenset[int] = frozenset()) -> Placement:
-    return place(cluster.view, cluster.view.groups["g"].record, mode, owner=owner, without=without)
+def asked(
+    cluster: Cluster, mode: PlacementMode = "place", owner: int = 0, without: frozenset[int] = frozenset()
+) -> Placement:
+    return rank_nodes(cluster.view, cluster.view.groups["g"].record, mode, owner=owner, without=without)
 
 
 def order(placement: Placement) -> list[int]:
@@ -255,9 +257,9 @@ def test_groups_that_are_placed_together_are_spread_over_the_nodes() -> None:
     chosen = []
     for number in range(4):
         spec = cluster.view.groups[f"g{number}"].record
-        best = place(placement_state, spec, "place").best
+        best = rank_nodes(placement_state, spec, "place").best
         assert best is not None
         chosen.append(best.node)
-        placement_state.decided(spec, Assignment(group=spec.id, owner=best.node, incarnation="", number=1))
+        placement_state.apply_assignment(spec, Assignment(group=spec.id, owner=best.node, incarnation="", number=1))
     assert chosen == [1, 2, 1, 2]
     assert not list(cluster.view.occupancy.nodes())

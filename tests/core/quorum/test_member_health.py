@@ -2,54 +2,61 @@
 
 from __future__ import annotations
 
-from quorate.core.quorum.member_health import SILENT_S, MemberHealth, compare_data, durations, line_with_cause
+from quorate.core.quorum.member_health import (
+    UNRESPONSIVE_AFTER_S,
+    MemberHealth,
+    compare_data,
+    find_failure_cause,
+    parse_fsync_metrics,
+)
 
 
 def test_a_member_fails_when_it_has_been_silent_for_longer_than_a_start_takes() -> None:
     health = MemberHealth()
-    assert not health.fails(0.0)
-    health.looked(0.0, responded=False)
-    health.looked(SILENT_S - 1, responded=False)
-    assert not health.fails(SILENT_S - 1)
-    assert health.fails(SILENT_S)
-    health.looked(SILENT_S, responded=True)
-    assert not health.fails(SILENT_S + 1)
-    health.forget()
-    assert not health.fails(1000.0)
+    assert not health.has_failed(0.0)
+    health.record_check(0.0, responded=False)
+    health.record_check(UNRESPONSIVE_AFTER_S - 1, responded=False)
+    assert not health.has_failed(UNRESPONSIVE_AFTER_S - 1)
+    assert health.has_failed(UNRESPONSIVE_AFTER_S)
+    health.record_check(UNRESPONSIVE_AFTER_S, responded=True)
+    assert not health.has_failed(UNRESPONSIVE_AFTER_S + 1)
+    health.reset()
+    assert not health.has_failed(1000.0)
 
 
 def test_disk_is_reported_as_slow_after_two_slow_measurements_in_a_row() -> None:
     health = MemberHealth()
-    health.measured(1.0, 100)
-    health.measured(4.0, 110)
+    health.record_fsyncs(1.0, 100)
+    health.record_fsyncs(4.0, 110)
     assert health.slow_ms == 0, "one slow window is no news"
-    health.measured(7.2, 120)
+    health.record_fsyncs(7.2, 120)
     assert health.slow_ms == 300
-    health.measured(7.2, 121)
+    health.record_fsyncs(7.2, 121)
     assert health.slow_ms == 300, "too few writes to say anything"
-    health.measured(7.3, 130)
+    health.record_fsyncs(7.3, 130)
     assert health.slow_ms == 0
-    health.measured(0.1, 5)
-    health.measured(9.1, 15)
+    health.record_fsyncs(0.1, 5)
+    health.record_fsyncs(9.1, 15)
     assert health.slow_ms == 0, "it was started anew in between"
 
 
 def test_slow_disk_is_found_although_an_idle_cluster_writes_seldom() -> None:
     health = MemberHealth()
     for writes in range(0, 13, 2):
-        health.measured(0.3 * writes, writes)
+        health.record_fsyncs(0.3 * writes, writes)
     assert health.slow_ms == 300
 
 
 def test_log_line_that_names_the_cause_of_a_member_failure_is_found() -> None:
     fatal = '{"level":"fatal","msg":"discovery failed","error":"walpb: crc mismatch","stacktrace":"..."}'
-    assert line_with_cause(["start", fatal, "goroutine 1 [running]", ""]) == "discovery failed: walpb: crc mismatch"
+    assert find_failure_cause(["start", fatal, "goroutine 1 [running]", ""]) == "discovery failed: walpb: crc mismatch"
     assert (
-        line_with_cause(["write wal: no space left on device", "goroutine 1"]) == "write wal: no space left on device"
+        find_failure_cause(["write wal: no space left on device", "goroutine 1"])
+        == "write wal: no space left on device"
     )
-    assert line_with_cause(["nothing", "of note"]) == ""
-    assert line_with_cause(["panic: [1, 2", "panic: []"]) == "panic: []"
-    assert line_with_cause([]) == ""
+    assert find_failure_cause(["nothing", "of note"]) == ""
+    assert find_failure_cause(["panic: [1, 2", "panic: []"]) == "panic: []"
+    assert find_failure_cause([]) == ""
 
 
 def test_counters_of_disk_writes_are_found_in_the_metrics_of_a_member() -> None:
@@ -58,9 +65,9 @@ def test_counters_of_disk_writes_are_found_in_the_metrics_of_a_member() -> None:
         'etcd_disk_wal_fsync_duration_seconds_bucket{le="0.001"} 4\n'
         "etcd_disk_wal_fsync_duration_seconds_sum 0.25\netcd_disk_wal_fsync_duration_seconds_count 40\n"
     )
-    assert durations(text) == (0.25, 40)
-    assert durations("etcd_disk_wal_fsync_duration_seconds_sum x\n") is None
-    assert durations("") is None
+    assert parse_fsync_metrics(text) == (0.25, 40)
+    assert parse_fsync_metrics("etcd_disk_wal_fsync_duration_seconds_sum x\n") is None
+    assert parse_fsync_metrics("") is None
 
 
 def test_member_is_distrusted_only_if_its_data_differ_from_a_majority_that_agrees() -> None:

@@ -18,7 +18,7 @@ from quorate.control.queries.stale_data import force_quorum_remedy, store_outage
 from quorate.core.authority.messages import Heard, Peer, Report
 from quorate.core.quorum import votes
 from quorate.core.quorum.light_witness import ReplaceRecord, WaitingTimes, WitnessInputs, light_witness_step
-from quorate.core.quorum.recovery import way_to_force
+from quorate.core.quorum.recovery import plan_force_quorum
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.nodes import ClusterSpec, NodeSpec
@@ -114,7 +114,7 @@ def voters_after_stop(state: State, node: int) -> frozenset[int]:
                 dynamic=state.quorum.dynamic_votes,
             )
         )
-        if not isinstance(step, votes.RecordNode):
+        if not isinstance(step, votes.RecordNodeVote):
             return voters
         voters -= {step.node}
 
@@ -204,7 +204,7 @@ def test_each_order_of_stops_and_starts_has_a_way_to_a_working_database(cluster:
             assert set(re.findall(r"(?:waits for|arrive from) (?:the )?(?:quorum resource, )?(n\d)", waits)) & absent, (
                 waits
             )
-            forcing = way_to_force(node, state.log(node), heard, nodes=state.nodes, voters=known)
+            forcing = plan_force_quorum(node, state.log(node), heard, nodes=state.nodes, voters=known)
             assert forcing is not None, state
             text = force_quorum_remedy(forcing, specs)
             assert f"make sure that {', '.join(sorted(absent))} " in text

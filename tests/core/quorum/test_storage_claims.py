@@ -20,7 +20,7 @@ from quorate.core.quorum.storage_claims import (
     ClaimStatus,
     ReadClaim,
     ReleaseControl,
-    Renew,
+    RenewClaim,
     StartMember,
     StopMember,
     StorageControl,
@@ -87,11 +87,11 @@ class Node:
                     self.look(at)
                 case TakeControl(still=still):
                     self.claim(at, self.claims.get(still))
-                case Renew():
+                case RenewClaim():
                     self.renew(at)
                 case StartMember():
                     self.writes = True
-                    self.keeping.started()
+                    self.keeping.on_member_started()
                 case StopMember():
                     self.writes = False
                     self.keeping.ended(at, after_s=100.0)
@@ -100,34 +100,34 @@ class Node:
                     if self.control is not None:
                         now(self.control.give_up())
                     self.control = None
-                    self.keeping.control_released(at)
+                    self.keeping.on_control_released(at)
 
     def look(self, at: float) -> None:
         try:
             seen = now(self.way.evidence())
         except StorageLost:
-            self.keeping.claim_read(None, at)
+            self.keeping.on_claim_read(None, at)
             return
         key = (seen.claim.node, seen.claim.start, seen.claim.renewal) if seen.claim else None
         self.claims = {key: seen.claim} if seen.claim else {}
-        self.keeping.claim_read(ClaimStatus(key, free=seen.claim is None or seen.yielded, locked=seen.locked), at)
+        self.keeping.on_claim_read(ClaimStatus(key, free=seen.claim is None or seen.yielded, locked=seen.locked), at)
 
     def claim(self, at: float, still: Claim | None) -> None:
         try:
             self.control = now(self.way.claim("c", self.number, unchanged_claim=still, newest=Progress()))
         except (ClaimRefused, StorageLost):
-            self.keeping.refused(at)
+            self.keeping.on_claim_refused(at)
         else:
-            self.keeping.claimed(at, at)
+            self.keeping.on_claimed(at, at)
 
     def renew(self, at: float) -> None:
         assert self.control is not None
         try:
             now(self.control.renew(Progress()))
         except StorageLost:
-            self.keeping.lost()
+            self.keeping.on_claim_lost()
         else:
-            self.keeping.renewed(at)
+            self.keeping.on_renewed(at)
 
 
 class Watched(MemoryStorage):
@@ -179,18 +179,18 @@ def holding(*, falls: bool = True, at: float = 0.0) -> StorageControl:
     keeping = StorageControl(FAST, lock_ends_with_holder=falls)
     keeping.mode = "hold"
     assert keeping.step(at, 0.0) == ReadClaim()
-    keeping.claim_read(ClaimStatus(None, free=True, locked=False), at)
+    keeping.on_claim_read(ClaimStatus(None, free=True, locked=False), at)
     assert keeping.step(at, 0.0) == TakeControl(None)
-    keeping.claimed(at, at)
+    keeping.on_claimed(at, at)
     assert keeping.step(at, 0.0) == StartMember()
-    keeping.started()
+    keeping.on_member_started()
     return keeping
 
 
 def test_quorum_member_ends_at_once_if_its_claim_is_not_renewed_within_a_lease() -> None:
     keeping = holding()
-    keeping.renewed(0.1)
-    assert keeping.step(0.1 + FAST.lease_s - 0.001, 1e9) == Renew()
+    keeping.on_renewed(0.1)
+    assert keeping.step(0.1 + FAST.lease_s - 0.001, 1e9) == RenewClaim()
     ended = keeping.step(0.1 + FAST.lease_s, 1e9)
     assert isinstance(ended, StopMember)
     assert ended.at_once
@@ -198,34 +198,34 @@ def test_quorum_member_ends_at_once_if_its_claim_is_not_renewed_within_a_lease()
 
 def test_renewal_of_a_storage_claim_counts_from_when_it_was_sent() -> None:
     keeping = holding()
-    keeping.renewed(0.3)
-    keeping.renewed(0.2)  # answered later, but sent earlier
+    keeping.on_renewed(0.3)
+    keeping.on_renewed(0.2)  # answered later, but sent earlier
     assert keeping.step(0.3 + FAST.heartbeat_s - 0.001, 1e9) is None
 
 
 @pytest.mark.conformance("QU-14")
 def test_storage_claim_without_a_lease_is_given_up_after_the_arbitration_time() -> None:
     keeping = holding()
-    keeping.renewed(ARBITRATION_TIMEOUT_S)
+    keeping.on_renewed(ARBITRATION_TIMEOUT_S)
     assert keeping.step(ARBITRATION_TIMEOUT_S - 0.001, 0.0) is None
     ended = keeping.step(ARBITRATION_TIMEOUT_S, 0.0)
     assert isinstance(ended, StopMember)
     keeping.ended(ARBITRATION_TIMEOUT_S, after_s=20.0)
     assert isinstance(keeping.step(ARBITRATION_TIMEOUT_S, 0.0), ReleaseControl)
-    keeping.control_released(ARBITRATION_TIMEOUT_S)
+    keeping.on_control_released(ARBITRATION_TIMEOUT_S)
     assert keeping.step(ARBITRATION_TIMEOUT_S, 0.0) == ReadClaim()
-    keeping.claim_read(ClaimStatus(None, free=True, locked=False), ARBITRATION_TIMEOUT_S)
+    keeping.on_claim_read(ClaimStatus(None, free=True, locked=False), ARBITRATION_TIMEOUT_S)
     assert keeping.step(ARBITRATION_TIMEOUT_S + 0.01, 0.0) is None  # another node gets its chance first
 
 
 def test_node_keeps_the_quorum_storage_for_a_limited_time_after_its_lease_ends() -> None:
     """The database may need this very member in order to renew the lease."""
     keeping = holding()
-    keeping.renewed(1.0)
+    keeping.on_renewed(1.0)
     keeping.step(1.0, 2.0)
     end = 1.0 + keep_control_s(FAST)
-    keeping.renewed(end - FAST.heartbeat_s)
-    assert keeping.step(end - 0.001, 0.0) in {None, Renew()}
+    keeping.on_renewed(end - FAST.heartbeat_s)
+    assert keeping.step(end - 0.001, 0.0) in {None, RenewClaim()}
     assert isinstance(keeping.step(end, 0.0), StopMember)
 
 
@@ -235,14 +235,14 @@ def test_storage_is_taken_over_only_if_its_claim_is_unchanged_longer_than_a_leas
     keeping.mode = "hold"
     at = 0.0
     for renewal in range(5):
-        keeping.claim_read(ClaimStatus(("a", renewal), free=False, locked=False), at)
+        keeping.on_claim_read(ClaimStatus(("a", renewal), free=False, locked=False), at)
         at += DEFAULT.heartbeat_s
     last = at - DEFAULT.heartbeat_s
     while at - last <= DEFAULT.declaration_wait_s:
-        keeping.claim_read(ClaimStatus(("a", 4), free=False, locked=False), at)
+        keeping.on_claim_read(ClaimStatus(("a", 4), free=False, locked=False), at)
         assert keeping.step(at, 0.0) is None
         at += DEFAULT.heartbeat_s / 4
-    keeping.claim_read(ClaimStatus(("a", 4), free=False, locked=False), at)
+    keeping.on_claim_read(ClaimStatus(("a", 4), free=False, locked=False), at)
     assert keeping.step(at, 0.0) == TakeControl(("a", 4))
 
 
@@ -250,16 +250,16 @@ def test_wait_for_an_unchanged_claim_starts_again_if_the_storage_could_not_be_re
     keeping = StorageControl(DEFAULT, lock_ends_with_holder=False)
     keeping.mode = "hold"
     still = ClaimStatus(("a", 1), free=False, locked=False)
-    keeping.claim_read(still, 0.0)
-    keeping.claim_read(None, 10.0)
-    keeping.claim_read(still, 10.1)
+    keeping.on_claim_read(still, 0.0)
+    keeping.on_claim_read(None, 10.0)
+    keeping.on_claim_read(still, 10.1)
     assert keeping.step(10.1, 0.0) is None
 
 
 def test_quorum_storage_is_not_claimed_while_its_holder_has_the_lock() -> None:
     keeping = StorageControl(FAST, lock_ends_with_holder=True)
     keeping.mode = "hold"
-    keeping.claim_read(ClaimStatus(("a", 1), free=False, locked=True), 0.0)
+    keeping.on_claim_read(ClaimStatus(("a", 1), free=False, locked=True), 0.0)
     assert keeping.step(0.01, 0.0) is None
 
 
@@ -290,8 +290,8 @@ def test_node_reads_the_quorum_storage_again_after_a_refused_claim() -> None:
     """Before, the claim was tried again and again, and the node never saw that the storage had changed."""
     keeping = StorageControl(FAST, lock_ends_with_holder=True)
     keeping.mode = "hold"
-    keeping.claim_read(ClaimStatus(None, free=True, locked=False), 0.0)
+    keeping.on_claim_read(ClaimStatus(None, free=True, locked=False), 0.0)
     assert keeping.step(0.0, 0.0) == TakeControl(None)
-    keeping.refused(0.0)
+    keeping.on_claim_refused(0.0)
     assert keeping.step(0.0, 0.0) is None
     assert keeping.step(FAST.heartbeat_s, 0.0) == ReadClaim()

@@ -13,15 +13,15 @@ from quorate.core.quorum.votes import (
     ForgetForcedQuorum,
     MoveQuorumMember,
     NodeVote,
-    Promote,
-    RecordNode,
-    RecordQuorum,
-    Remove,
+    PromoteLearner,
+    RecordNodeVote,
+    RecordQuorumVote,
+    RemoveMember,
     StoreMember,
     VoteState,
     VoteStep,
     VoteWait,
-    further_losses,
+    failure_tolerance,
     has_majority,
     may_become_voter,
     may_vote,
@@ -51,7 +51,7 @@ def test_number_of_losses_that_a_cluster_survives_is_calculated_correctly(size: 
     for count in range(size + 1):
         for alive in itertools.combinations(voters, count):
             up = frozenset(alive)
-            assert max(further_losses(voters, up), -1) == margin_by_trying(voters, up)
+            assert max(failure_tolerance(voters, up), -1) == margin_by_trying(voters, up)
 
 
 @pytest.mark.parametrize("size", range(1, 8))
@@ -130,23 +130,23 @@ class Store:
             case AddQuorumMember():
                 self.next_id += 1
                 self.change(members=(*picture.members, StoreMember(self.next_id, QUORUM_VOTER, learner=True)))
-            case Promote(id=member):
+            case PromoteLearner(id=member):
                 assert picture.runs
                 self._members(lambda m: replace(m, learner=False) if m.id == member else m)
             case MoveQuorumMember(id=member):
                 assert not any(m.learner for m in picture.members if m.id == member), "etcd would list it as a voter"
                 self._members(lambda m: replace(m, in_place=True) if m.id == member else m)
-            case Remove(id=member, voter=voter):
+            case RemoveMember(id=member, voter=voter):
                 learner = next(m.learner for m in picture.members if m.id == member)
                 self.removed.append(member)
                 self.change(members=tuple(m for m in picture.members if m.id != member))
                 if not learner:
                     assert has_majority(self.voters, self.up - {voter}), f"{step} cost the majority"
-            case RecordQuorum(votes=votes, pending=pending, member=member, forget_storage=forget):
+            case RecordQuorumVote(votes=votes, pending=pending, member=member, forget_storage=forget):
                 self.change(quorum_votes=votes, quorum_pending=pending, quorum_member=member)
                 if forget:
                     self.change(storage=False, placed=False, runs=False)
-            case RecordNode(node=node, votes=votes, pending=pending):
+            case RecordNodeVote(node=node, votes=votes, pending=pending):
                 self.node(node, votes=votes, pending=pending)
             case ForgetForcedQuorum():
                 self.change(forced_without=None)
@@ -197,7 +197,7 @@ def test_quorum_resource_joins_as_a_learner_before_it_gets_its_vote() -> None:
     store = Store(2)
     store.change(model="node_and_disk_majority", storage=True, placed=True)
     kinds = [type(step) for step in store.settle()]
-    assert kinds == [AddQuorumMember, RecordQuorum, Promote, RecordQuorum]
+    assert kinds == [AddQuorumMember, RecordQuorumVote, PromoteLearner, RecordQuorumVote]
     assert store.voters == {0, 1, 2}
 
 
@@ -223,7 +223,7 @@ def test_quorum_resource_is_removed_before_its_storage_is_forgotten() -> None:
     store = two_nodes_and_disk()
     store.change(model="node_majority")
     steps = store.settle()
-    assert [type(step) for step in steps] == [RecordQuorum, Remove, RecordQuorum]
+    assert [type(step) for step in steps] == [RecordQuorumVote, RemoveMember, RecordQuorumVote]
     assert store.voters == {1, 2}
     assert not store.picture.storage
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from quorate.core.quorum.votes import (
     NodeVote,
-    RecordQuorum,
-    Remove,
+    RecordQuorumVote,
+    RemoveMember,
     StoreMember,
     VoteState,
     VoteWait,
@@ -41,7 +41,9 @@ def test_only_two_nodes_vote_beside_a_light_witness() -> None:
     picture = VoteState(model="light_witness", nodes=nodes, members=(), storage=True)
     assert [n for n in nodes if may_vote(n, picture)] == [2, 3], "whoever votes already stays"
     learner = StoreMember(11, 1, learner=True)
-    assert next_vote_step(replace(picture, members=(*_voting(2, 3), learner), record_open="open")) == Remove(11, 1)
+    assert next_vote_step(replace(picture, members=(*_voting(2, 3), learner), record_open="open")) == RemoveMember(
+        11, 1
+    )
 
 
 def places_beside_a_light_witness(*able: NodeVote) -> list[int]:
@@ -88,6 +90,6 @@ def _voting(*nodes: int) -> tuple[StoreMember, ...]:
 def test_light_witness_is_forgotten_only_when_its_record_is_closed() -> None:
     picture = replace(two_beside_a_light_witness("open"), model="node_majority")
     assert next_vote_step(picture) == VoteWait("open")
-    assert next_vote_step(replace(picture, record_open="")) == RecordQuorum(
+    assert next_vote_step(replace(picture, record_open="")) == RecordQuorumVote(
         votes=False, pending=False, member="", forget_storage=True
     )

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from quorate.core.replication.choice import (
     MissingReports,
+    max_advanced,
     missing_reports,
-    newest,
     reported_positions,
     with_new_primary,
-    without_given_up,
+    without_discarded,
 )
-from quorate.core.replication.durability import Policy
+from quorate.core.replication.durability import DurabilityPolicy
 from quorate.model.resources.replication import (
     DurabilityRecord,
     Position,
@@ -45,7 +45,7 @@ def test_survivors_with_equal_reports_before_the_end_are_asked_again() -> None:
         MissingReports(primary=A, nodes=(C,), needed=1),
     )
     statuses[C] = ReplicaStatus(incarnation="c", number=5, data="data", position=at(3, 100), complete=True)
-    assert newest(reported_positions(statuses, durability, 5), (C,)) == B
+    assert max_advanced(reported_positions(statuses, durability, 5), (C,)) == B
 
 
 def test_one_healthy_replica_is_not_enough_if_the_others_may_have_more() -> None:
@@ -55,7 +55,7 @@ def test_one_healthy_replica_is_not_enough_if_the_others_may_have_more() -> None
 
 def test_answer_must_be_enough_for_every_record() -> None:
     """B was promoted with changes that only it has, and went on with C, which had not caught up. B dies."""
-    promoted = with_new_primary(record(any_one_of(A, B, C)), B, {B: at(3, 150), C: at(3, 100)}, Policy())
+    promoted = with_new_primary(record(any_one_of(A, B, C)), B, {B: at(3, 150), C: at(3, 100)}, DurabilityPolicy())
     assert promoted.durability == (any_one_of(A, B, C), any_one_of(B, C))
     assert missing_reports(promoted, {C: at(3, 120)}) == (MissingReports(primary=A, nodes=(B,), needed=1),)
     assert not missing_reports(promoted, {A: at(3, 150), C: at(3, 120)})
@@ -68,12 +68,12 @@ def test_primary_that_went_on_alone_is_needed() -> None:
 
 
 def test_longer_history_of_a_previous_primary_is_not_newer() -> None:
-    assert newest({A: at(3, 900), C: at(7, 400)}, (A,)) == C
+    assert max_advanced({A: at(3, 900), C: at(7, 400)}, (A,)) == C
 
 
 def test_preferred_node_wins_between_equals_only() -> None:
-    assert newest({B: at(3, 100), C: at(3, 100)}, (C, B)) == C
-    assert newest({B: at(3, 101), C: at(3, 100)}, (C, B)) == B
+    assert max_advanced({B: at(3, 100), C: at(3, 100)}, (C, B)) == C
+    assert max_advanced({B: at(3, 101), C: at(3, 100)}, (C, B)) == B
 
 
 def test_replica_that_has_less_than_it_reported_does_not_count() -> None:
@@ -87,5 +87,5 @@ def test_replica_that_has_less_than_it_reported_does_not_count() -> None:
 def test_replica_whose_changes_were_given_up_is_not_chosen_for_its_generation() -> None:
     """The group went on with the older data of A, but A has not written yet. B returns with given up changes."""
     positions = {A: at(1, 9), B: at(2, 5), C: at(1, 12)}
-    assert without_given_up(record(any_one_of(A)), positions) == {A: at(1, 9), C: at(1, 12)}
-    assert without_given_up(record(any_one_of(A, B)), positions) == positions
+    assert without_discarded(record(any_one_of(A)), positions) == {A: at(1, 9), C: at(1, 12)}
+    assert without_discarded(record(any_one_of(A, B)), positions) == positions

@@ -176,14 +176,14 @@ def run_until_settled(cluster: Cluster, chance: random.Random | None = None) -> 
     coordinator = Coordinator(1, view, lambda: NOW.wall_s)
     history: list[Event] = []
     again: set[str] = set()
-    view.touched_all = True  # a new coordinator examines all groups
+    view.all_dirty = True  # a new coordinator examines all groups
     idle = 0
     while idle < 2:
         slow = chance if idle == 0 else None
         obeyed = run_owners(cluster, slow)
         history += obeyed
-        touched = set(view.groups) if view.touched_all else set(view.touched)
-        view.touched, view.touched_all = set(), False
+        touched = set(view.groups) if view.all_dirty else set(view.dirty)
+        view.dirty, view.all_dirty = set(), False
         request, decided, again = coordinator.assign(touched | again)
         before = dict(view.assignments)
         _allowed(view, [one.assignment for one in decided])
@@ -211,7 +211,7 @@ def _allowed(view: ClusterView, decided: list[Assignment]) -> None:
         may_continue = known is not None and known.record.owner == made.owner and made.phase == "run"
         if made.phase != "hold" and not may_continue:
             assert placement_violation(placement_state, spec, made.to or made.owner) is None, made
-        placement_state.decided(spec, made)
+        placement_state.apply_assignment(spec, made)
 
 
 def assignment_events(previous: Assignment | None, made: Assignment) -> list[Event]:

@@ -13,7 +13,7 @@ from twins.quorum_storage_memory import MemoryStorage
 from twins.store_engine import MemoryEngine
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.membership.quarantine import quarantine
+from quorate.core.membership.quarantine import quarantine_of
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.membership import MemberRecord
@@ -127,7 +127,9 @@ class SimCluster:
         """Return the nodes that are switched on, without those that a quarantine keeps out."""
         view, wall_s = self.records(), self.timeline.wall_s
         up = view.authority.up()
-        return [node for n, node in self.nodes.items() if node.powered and (n in up or not quarantine(view, n, wall_s))]
+        return [
+            node for n, node in self.nodes.items() if node.powered and (n in up or not quarantine_of(view, n, wall_s))
+        ]
 
     def suspend_limit_s(self, group: str) -> int:
         """Return the property `suspend_limit_s` of a group."""

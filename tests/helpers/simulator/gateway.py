@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.core.check_judge import CheckJudge
+from quorate.core.check_judge import CheckEvaluator
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.checks import CheckSpec
@@ -28,7 +28,7 @@ class Gateway:
         for number, node in world.nodes.items():
             assert node.service.loop is not None
             view = node.service.loop.view
-            judge = CheckJudge(view, CHECK, number, view.authority.members[number].record.incarnation)
+            judge = CheckEvaluator(view, CHECK, number, view.authority.members[number].record.incarnation)
             self._pause(number, judge, world.now + 0.5 + world.chance.uniform(0.0, CHECK.interval_ms / 1000))
 
     def lose(self, node: int, at_s: float) -> None:
@@ -42,7 +42,7 @@ class Gateway:
         found = (decode(item.value, Assignment) for item in self._world.engine.read(prefixes=[keys.ASSIGNMENT]).items)
         return {one.group: one for one in found}
 
-    def _pause(self, node: int, judge: CheckJudge, next_s: float) -> None:
+    def _pause(self, node: int, judge: CheckEvaluator, next_s: float) -> None:
         world = self._world
         if world.now < next_s and not judge.needs_recheck():
             world.at(world.now + LOOK_S, lambda: self._pause(node, judge, next_s))
@@ -50,12 +50,12 @@ class Gateway:
         problem, then_s = "no answer" if node in self.lost else "", world.now + CHECK.interval_ms / 1000
 
         def end() -> None:
-            judge.end_try(problem, world.now, world.now)
-            if (result := judge.news()) is not None:
+            judge.end_attempt(problem, world.now, world.now)
+            if (result := judge.report_to_write()) is not None:
                 world.store.commit(
                     node, (), [Put(keys.status_check(node, CHECK.name), encode(result))], lambda _, sure: None
                 )
             self._pause(node, judge, then_s)
 
-        judge.begin_try()
+        judge.begin_attempt()
         world.at(world.now + (CHECK.timeout_ms / 1000 if problem else ANSWER_S), end)

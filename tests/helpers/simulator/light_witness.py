@@ -19,7 +19,7 @@ from enum import Enum
 
 from quorate.core.quorum.light_witness import (
     Blocked,
-    GoOnAlone,
+    ContinueAlone,
     ReplaceRecord,
     WaitingTimes,
     WitnessInputs,
@@ -392,7 +392,7 @@ class TwoAndWitness:
         match step:
             case ReplaceRecord(holder=holder) if not one.plays:
                 self._swap(one, holder, alone=not leads)
-            case GoOnAlone() if not one.plays:
+            case ContinueAlone() if not one.plays:
                 one.plays, one.leads = True, False
                 self.counts["played"] += 1
                 if self.broken is Broken.FORCE:

@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from twins.store_engine import MemoryEngine
 
 from quorate.core.authority.messages import Report
-from quorate.core.quorum.member_age import LogAhead, OlderLog, StartLater, has_to_stop, may_start
+from quorate.core.quorum.member_age import LogAhead, OlderLog, StartLater, decide_start, reason_to_stop
 from quorate.model.quorum.member_log import MemberLog
 from simulator.connections import Media
 from simulator.machine import Machine
@@ -79,12 +79,12 @@ class MemberDisk:
     def _decide(self, own: MemberLog, report: Report, waited_s: float) -> None:
         """Start the member, or stop and rebuild it if its disk is older than what other nodes have seen of it."""
         led = self.runs and bool(self._media.leader)
-        if has_to_stop(own, report.heard, len(self._disks), led=led) is not None:
+        if reason_to_stop(own, report.heard, len(self._disks), led=led) is not None:
             self.runs = False
             self._rebuild(self._machine.clock())
         elif not self.runs:
             others = [n for n in self._disks if n != self._machine.number]
-            decision = may_start(own, report.heard, self._seen, others, waited_s)
+            decision = decide_start(own, report.heard, self._seen, others, waited_s)
             self.runs = not isinstance(decision, OlderLog | LogAhead | StartLater)
 
     def _rebuild(self, now: float) -> None:

@@ -8,8 +8,8 @@ from __future__ import annotations
 import math
 from typing import Literal
 
-from quorate.core.authority.heartbeat_intervals import Paces
-from quorate.core.authority.timings import DEFAULT, LeaseTimes, Pace, Timings
+from quorate.core.authority.heartbeat_intervals import PeerTimings
+from quorate.core.authority.timings import DEFAULT, HeartbeatTiming, LeaseTimes, Timings
 from quorate.core.quorum.member_age import RESPONSE_TIMEOUT_S
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.model.base import LocalValue
@@ -111,7 +111,7 @@ class Options(LocalValue):
     timings: Timings = DEFAULT
     sites: tuple[int, ...] = ()
     """The site of each node; empty if all nodes are at one site."""
-    between_sites: Pace | None = None
+    between_sites: HeartbeatTiming | None = None
     """The heartbeat timings between nodes of different sites; None if they are the same as within a site."""
     networks: tuple[str, ...] = ("a", "b")
     faults: tuple[Fault, ...] = ()
@@ -178,20 +178,22 @@ class Options(LocalValue):
     def slowest(self) -> Timings:
         """The timings with the longest lease, heartbeat interval and suspicion time of any nodes."""
         timings = self.timings.with_lease(self.longest_lease or self.timings.lease_times)
-        return timings.at(self.timings.pace.calmest(*(self.paces(n).slowest for n in range(1, self.nodes + 1))))
+        return timings.with_heartbeat(
+            self.timings.pace.slowest(*(self.paces(n).slowest for n in range(1, self.nodes + 1)))
+        )
 
-    def paces(self, node: int) -> Paces:
+    def paces(self, node: int) -> PeerTimings:
         """Return the heartbeat timings between `node` and all other nodes."""
         across, sites = self.between_sites, self.sites
         if across is None or not sites:
-            return Paces(self.timings.pace)
+            return PeerTimings(self.timings.pace)
         others = range(1, self.nodes + 1)
         away = {other: across for other in others if other != node and sites[other - 1] != sites[node - 1]}
-        return Paces(self.timings.pace, away)
+        return PeerTimings(self.timings.pace, away)
 
     def node_timings(self, node: int) -> Timings:
         """Return the cluster's timings with the slowest heartbeats that `node` has with any other node."""
-        return self.timings.at(self.paces(node).slowest)
+        return self.timings.with_heartbeat(self.paces(node).slowest)
 
 
 def recovery_bound_s(timings: Timings) -> float:

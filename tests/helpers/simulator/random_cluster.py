@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import random
 
-from quorate.core.authority.timings import CLOCK_RATE_BOUND, DEFAULT, FAST, Pace, Timings, in_force
+from quorate.core.authority.timings import CLOCK_RATE_BOUND, DEFAULT, FAST, HeartbeatTiming, Timings, effective_timings
 from quorate.model.base import replace
 from simulator.broken_rules.rules import BrokenRule
 from simulator.options import Chaos, Fault, Options, recovery_bound_s
@@ -50,7 +50,7 @@ SEVERAL_SITES = 0.35
 """The share of clusters with two or three sites. Heartbeats between sites have their own timings."""
 
 
-def _sites(seed: int, count: int, timings: Timings) -> tuple[tuple[int, ...], Pace | None]:
+def _sites(seed: int, count: int, timings: Timings) -> tuple[tuple[int, ...], HeartbeatTiming | None]:
     """Draw the site of each node, and heartbeat timings between sites that the rules allow (`Timings.problems`)."""
     chance = random.Random(f"sites {seed}")
     if count < 2 or chance.random() >= SEVERAL_SITES:
@@ -58,7 +58,7 @@ def _sites(seed: int, count: int, timings: Timings) -> tuple[tuple[int, ...], Pa
     sites = tuple(chance.choice((1, 1, 2, 2, 3)) for _ in range(count))
     profile = "fast" if timings == FAST else "default"
     while True:
-        made = in_force(profile, chance.choice((20, 40, 90, 150, 220)), chance.randint(3, 12))
+        made = effective_timings(profile, chance.choice((20, 40, 90, 150, 220)), chance.randint(3, 12))
         if not made.problems():
             return sites, made.pace
 
@@ -80,7 +80,7 @@ def draw(
         count = chance.choice((2, 3, 4, 5, 5, 6, 6, 7))  # with few nodes, most rules for forming a cluster are unused
     sites, across = _sites(seed, count, timings)
     within = timings
-    timings = timings.at(timings.pace.calmest(across)) if across else timings
+    timings = timings.with_heartbeat(timings.pace.slowest(across)) if across else timings
     quiet = chance.uniform(16.0, 28.0)
     faults: list[Fault] = []
     chaos = 0.0 if calm else chance.choice((0.0, 0.0, 0.1, 0.3))

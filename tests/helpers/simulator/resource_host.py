@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from quorate.core.group_run import BringOnline, Command, ForceOffline, Respecify, TakeOffline
+from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
 from quorate.model.resources.copies import stored_id
 from quorate.model.resources.workload import ResourceState
 from simulator.checkers import Checker
@@ -241,7 +241,7 @@ class SimHost:
             return
         group, command = message
         match command:
-            case Respecify(spec=spec):
+            case UpdateSpec(spec=spec):
                 self._by_force[group, spec.id] = spec.stop_failure_action == "end"
             case BringOnline(spec=spec, token=token):
                 self._by_force[group, spec.id] = spec.stop_failure_action == "end"

@@ -9,10 +9,10 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator
 
-from quorate.core.authority.lease import EXPIRED, DaemonHung, KeepOnly, LeaseMoved, Resume, StopAll, Suspend
+from quorate.core.authority.lease import EXPIRED, DaemonHung, KillFrozenExcept, LeaseExtended, Resume, StopAll, Suspend
 from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
 from quorate.core.authority.timings import FREEZING_FRACTION
-from quorate.core.network.routes import RouteChoice
+from quorate.core.network.routes import RouteSelector
 from quorate.model.quorum.member_log import MemberLog
 from quorate.node.sentinel.loop import Send, SentinelLoop
 from quorate.wire.heartbeat import Frame
@@ -64,7 +64,7 @@ class SimSentinel:
         on_end_all: Callable[[str], None],
     ) -> None:
         self.loop: SentinelLoop | None = None
-        self.routes = RouteChoice()
+        self.routes = RouteSelector()
         self._machine = machine
         self._options = options
         self._chaos = chaos
@@ -101,7 +101,7 @@ class SimSentinel:
 
     def _new_loop(self, session: int, ended: str) -> SentinelLoop:
         machine = self._machine
-        self.routes = RouteChoice()
+        self.routes = RouteSelector()
         parts = self._options.parts
         loop = parts.sentinel(
             machine.number,
@@ -241,11 +241,11 @@ class SimSentinel:
                 case Suspend(groups=groups):
                     self._on_end_all(EXPIRED)
                     self._freeze(groups, "suspend")
-                case KeepOnly(groups=groups):
+                case KillFrozenExcept(groups=groups):
                     self._freeze(groups, "limit of a group")
                 case Resume(by=by):
                     self._resume(by)
-                case LeaseMoved(until=until, ending_s=ending_s):
+                case LeaseExtended(until=until, ending_s=ending_s):
                     machine.lease_until, machine.ending_s = until, ending_s
                     machine.freezing_s = FREEZING_FRACTION * ending_s * self._options.can_suspend
                     self._timeline.counts[(1, "lease moved")] += 1
@@ -258,7 +258,7 @@ class SimSentinel:
             return
         now = machine.clock()
         self._look_at_paths(loop, now)
-        if loop.watchdog_s and loop.lease.safe(now):
+        if loop.watchdog_s and loop.lease.is_safe(now):
             self._watchdog.signal()
         self._tell_checker(loop, now)
         self._set_timer(loop.deadline())
@@ -278,14 +278,14 @@ class SimSentinel:
             return  # the real sentinel checks the paths at every step, but here that would be a quarter of all work
         self._paths_looked_at = now
         paths = loop.exchange.paths
-        if paths.check_time(now) or now >= self._paths_reported_at + PATHS_REPORTED_S:
+        if paths.detect_lost_paths(now) or now >= self._paths_reported_at + PATHS_REPORTED_S:
             self._paths_reported_at = now
             self._service.take_paths(paths.states(now), loop.exchange.sessions.duplicate_nodes(now))
         if self._media.small_ports or self.routes.chosen:
             networks = self._options.networks
             for peer in loop.peers:
                 for network in self.routes.candidates(peer, networks, *loop.networks_to(peer, now), now)[:1]:
-                    self.routes.moved(peer, network)
+                    self.routes.record_route(peer, network)
 
     def _freeze(self, groups: frozenset[str], branch: str) -> None:
         """Freeze these groups, and kill the others. The kernel may report late that this is done."""

@@ -13,12 +13,12 @@ from twins.store_engine import MemoryEngine
 from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
 from quorate.core.authority.step_context import (
     CommitRequest,
-    Note,
     NotExecuted,
     Outcome,
     ReadRequest,
     Request,
     Responded,
+    RuleNote,
     Unknown,
 )
 from quorate.core.authority.timings import PROFILES, LeaseTimes
@@ -112,7 +112,7 @@ class SimService:
             admissions=parts.admissions,
             formation=parts.formation,
             handover=parts.handover,
-            patience=parts.patience,
+            suspicion_delay=parts.patience,
             lease_change=parts.lease_change,
         )
         membership.paces = self._options.paces(machine.number)
@@ -183,7 +183,7 @@ class SimService:
         if self.loop is loop:
             loop.hosts_ready = True
             loop.update_shared_host(ready=True)
-            loop.view.touched_all = True
+            loop.view.all_dirty = True
             loop.host_lost(_known_resources(loop) - reported.keys())
             self.step()
 
@@ -228,7 +228,7 @@ class SimService:
                     self._store_request(number, request, patience)
                 case HostCommand(group=group, command=command):
                     self._host.send(group, command)
-                case Note(rule=rule, branch=branch):
+                case RuleNote(rule=rule, branch=branch):
                     self._timeline.counts[(rule, branch)] += 1
                 case ReplicaOrder():
                     pass  # the simulated groups have no replicas: `simulator.replication` tests these rules

@@ -16,7 +16,7 @@ from quorate.core.quorum.storage_claims import (
     ClaimStatus,
     ReadClaim,
     ReleaseControl,
-    Renew,
+    RenewClaim,
     StartMember,
     StopMember,
     StorageControl,
@@ -123,10 +123,10 @@ class SimStorageProcess:
                     self._look(keeping, now)
                 case TakeControl(still=still):
                     self._claim(keeping, now, self._claims.get(still))
-                case Renew():
+                case RenewClaim():
                     self._renew(keeping, now)
                 case StartMember():
-                    keeping.started()
+                    keeping.on_member_started()
                     self._start_member(self._generation)
                 case StopMember():
                     self._started = False
@@ -144,7 +144,7 @@ class SimStorageProcess:
         self._machine.after(delay, lambda: self._has_started(generation))
 
     def _has_started(self, generation: int) -> None:
-        if generation == self._generation and self._keeping is not None and self._keeping.runs:
+        if generation == self._generation and self._keeping is not None and self._keeping.member_running:
             self._started = True
             self._media.settle(self._timeline.now)
 
@@ -171,11 +171,11 @@ class SimStorageProcess:
         try:
             seen = _now(self._storage.access_for(self._machine.number).evidence())
         except StorageLost:
-            keeping.claim_read(None, now)
+            keeping.on_claim_read(None, now)
             return
         key = (seen.claim.node, seen.claim.start, seen.claim.renewal) if seen.claim else None
         self._claims = {key: seen.claim} if seen.claim else {}
-        keeping.claim_read(ClaimStatus(key, free=seen.claim is None or seen.yielded, locked=seen.locked), now)
+        keeping.on_claim_read(ClaimStatus(key, free=seen.claim is None or seen.yielded, locked=seen.locked), now)
 
     def _claim(self, keeping: StorageControl, now: float, still: Claim | None) -> None:
         machine = self._machine
@@ -184,26 +184,26 @@ class SimStorageProcess:
         try:
             self._control = _now(way.claim("c", machine.number, unchanged_claim=still, newest=Progress()))
         except (ClaimRefused, StorageLost):
-            keeping.refused(now)
+            keeping.on_claim_refused(now)
             return
         self._timeline.trace(machine.number, "controls the quorum storage")
         self._timeline.counts[(0, "quorum storage claimed")] += 1
-        keeping.claimed(now, now)
+        keeping.on_claimed(now, now)
 
     def _renew(self, keeping: StorageControl, now: float) -> None:
         assert self._control is not None
         try:
             _now(self._control.renew(Progress()))
         except StorageLost:
-            keeping.lost()
+            keeping.on_claim_lost()
         else:
-            keeping.renewed(now)
+            keeping.on_renewed(now)
 
     def _let_go(self, keeping: StorageControl, now: float) -> None:
         if self._control is not None:
             _now(self._control.give_up())
         self._control = None
-        keeping.control_released(now)
+        keeping.on_control_released(now)
 
 
 def _now(work: Coroutine[Any, Any, T]) -> T:

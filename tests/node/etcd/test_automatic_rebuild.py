@@ -11,8 +11,8 @@ from in_memory.task_context import GivenContext
 from quorate.adapters.etcd.messages import Member
 from quorate.core.authority.messages import Heard, Peer
 from quorate.core.quorum.member_age import LogAhead, OlderLog
-from quorate.core.quorum.member_health import damage_in
-from quorate.core.quorum.member_rebuild import can_refill, only_other_voter
+from quorate.core.quorum.member_health import find_corruption
+from quorate.core.quorum.member_rebuild import can_resync_member, only_other_voter
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec
@@ -69,10 +69,10 @@ def test_member_may_forget_its_log_only_if_every_majority_has_the_other_voter() 
 
 def test_member_is_refilled_only_from_a_complete_log_and_never_on_a_cloned_machine() -> None:
     other = Heard(Peer(2, "2.a"), 1, up=True, acting=False, silent=False, log=MemberLog("b2", 9))
-    assert can_refill(other, other.log)
-    assert not can_refill(other, MemberLog("b2", 10))
+    assert can_resync_member(other, other.log)
+    assert not can_resync_member(other, MemberLog("b2", 10))
     for unfit in (other._replace(log=None), other._replace(refuses=True), other._replace(log_led=True)):
-        assert not can_refill(unfit, None)
+        assert not can_resync_member(unfit, None)
 
 
 @pytest.mark.parametrize(
@@ -85,7 +85,7 @@ def test_member_is_refilled_only_from_a_complete_log_and_never_on_a_cloned_machi
     ],
 )
 def test_failure_that_new_files_would_not_fix_is_no_damage(line: str) -> None:
-    assert damage_in([line]) == ""
+    assert find_corruption([line]) == ""
 
 
 async def test_only_a_new_exit_of_etcd_shows_damage_and_the_damaged_files_are_kept(tmp_path: Path) -> None:

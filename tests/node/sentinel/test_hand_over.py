@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.core.authority.lease import LeaseMoved
+from quorate.core.authority.lease import LeaseExtended
 from quorate.core.authority.messages import Acknowledgement, GroupLimit, Heartbeat, Order, Peer, Renewal, SuspendLimits
 from quorate.core.authority.timings import DEFAULT, FAST
 from quorate.core.network.sessions import Envelope
@@ -130,7 +130,7 @@ def test_loop_continues_its_lease_its_session_and_its_knowledge_of_the_peers(loo
     answer = Acknowledgement(PEER, ME, 3, 100.4)
     newer = Envelope(session=9, to_session=7, counter=6, echo_sent_at=100.4)
     following.receive("a", Frame(answer, newer), 100.5)
-    assert not [one for one in following.take() if isinstance(one, LeaseMoved)], "votes do not block"
+    assert not [one for one in following.take() if isinstance(one, LeaseExtended)], "votes do not block"
 
 
 def test_lease_does_not_become_longer_and_is_not_handed_over_while_resources_end(loop: SentinelLoop) -> None:
@@ -138,7 +138,7 @@ def test_lease_does_not_become_longer_and_is_not_handed_over_while_resources_end
     assert state is not None
     following = new_loop(state.session)
     following.resume(replace(state, lease=replace(state.lease, lease_until=100.35)), 100.3)
-    assert not following.lease.valid(100.36)
+    assert not following.lease.is_valid(100.36)
     following.tick(100.36)
     assert following.state() is None
     following.on_all_terminated("1.a", 100.4)

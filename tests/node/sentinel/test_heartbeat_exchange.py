@@ -87,7 +87,7 @@ class Exchange:
                 arrivals.remove(arrival)
                 self.loops[arrival[1]].receive(arrival[2], arrival[3], self.now)
             for loop in self.loops.values():
-                loop.lease.progress(self.now)
+                loop.lease.record_progress(self.now)
                 if loop.deadline() <= self.now:
                     loop.tick(self.now)
             self.min_left_s = min(self.min_left_s, *(one.lease.lease_until - self.now for one in self.loops.values()))
@@ -192,8 +192,8 @@ def resting(*nodes: int) -> Exchange:
 
 def lost_paths(exchange: Exchange, node: int) -> frozenset[tuple[int, str]]:
     paths = exchange.loops[node].exchange.paths
-    paths.check_time(exchange.now)
-    return paths.lost()
+    paths.detect_lost_paths(exchange.now)
+    return paths.lost_paths()
 
 
 @pytest.mark.parametrize(("nodes", "rounds"), [((2, 3), range(2, 6)), ((2,), range(39, 42))])
@@ -240,7 +240,7 @@ def test_new_coordinator_hears_a_resting_peer_at_once_although_the_peer_has_no_n
 
     for _ in range(8):
         exchange.run(1)
-        assert loop.links.silent(exchange.now + exchange.timings.heartbeat_s) == ()
+        assert loop.links.silent_peers(exchange.now + exchange.timings.heartbeat_s) == ()
 
 
 @pytest.mark.parametrize("node", [2, 3])

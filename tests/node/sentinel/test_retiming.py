@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from quorate.core.authority.heartbeat_intervals import Paces
+from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.messages import Heartbeat, Order, Peer
-from quorate.core.authority.timings import DEFAULT, Pace, in_force
+from quorate.core.authority.timings import DEFAULT, HeartbeatTiming, effective_timings
 from quorate.core.network.sessions import Envelope
 from quorate.node.sentinel.loop import TIMINGS_CHANGE_DELAY_S, Send, SentinelLoop
 from quorate.wire.heartbeat import Frame
@@ -22,7 +22,7 @@ def alive(peer: Peer, now: float, serial: int) -> Frame:
 
 def listening(profile: str = "default") -> SentinelLoop:
     """Return the loop of a sentinel that watches one peer."""
-    loop = SentinelLoop(1, in_force(profile), session=1, boot_id="b", ended="", now=0.0)
+    loop = SentinelLoop(1, effective_timings(profile), session=1, boot_id="b", ended="", now=0.0)
     loop.learn({2: ("a",)}, 0.0)
     loop.order(Order(serial=1, incarnation="1.x", up=True, epoch=1, coordinator=1, watched=(OTHER,)), 0.0)
     return loop
@@ -42,7 +42,7 @@ def suspects(loop: SentinelLoop, *, beats_ms: int, begin_s: float, until_s: floa
         if step % beats_ms == 0:
             loop.receive("a", alive(OTHER, now, step + 1), now)
         loop.tick(now)
-        if loop.links.silent(now):
+        if loop.links.silent_peers(now):
             found.append(now)
     return found
 
@@ -50,20 +50,20 @@ def suspects(loop: SentinelLoop, *, beats_ms: int, begin_s: float, until_s: floa
 @pytest.mark.parametrize(("before", "after"), [((0, 0), (50, 3)), ((50, 3), (0, 0))])
 def test_peer_that_still_uses_the_old_timings_is_not_suspected(before: tuple[int, int], after: tuple[int, int]) -> None:
     loop = listening()
-    loop.retime(in_force("default", *before), 0.0)
+    loop.retime(effective_timings("default", *before), 0.0)
     old_ms = before[0] or 200
     assert suspects(loop, beats_ms=old_ms, begin_s=0.0, until_s=5.0) == []
-    loop.retime(in_force("default", *after), 5.0)
+    loop.retime(effective_timings("default", *after), 5.0)
     # The peer learns of the change a second later.
     assert suspects(loop, beats_ms=old_ms, begin_s=5.0, until_s=6.0) == []
     assert suspects(loop, beats_ms=after[0] or 200, begin_s=6.0, until_s=12.0) == []
-    assert loop.timings == in_force("default", *after)
+    assert loop.timings == effective_timings("default", *after)
 
 
 @pytest.mark.conformance("MB-01")
 def test_node_counts_as_silent_after_heartbeat_interval_times_threshold() -> None:
     loop = listening()
-    loop.retime(in_force("default", 100, 4), 0.0)
+    loop.retime(effective_timings("default", 100, 4), 0.0)
     assert suspects(loop, beats_ms=100, begin_s=0.0, until_s=TIMINGS_CHANGE_DELAY_S + 1.0) == []
     last_s = TIMINGS_CHANGE_DELAY_S + 0.9
     found = suspects(loop, beats_ms=10**9, begin_s=TIMINGS_CHANGE_DELAY_S + 1.0, until_s=TIMINGS_CHANGE_DELAY_S + 2.0)
@@ -72,7 +72,7 @@ def test_node_counts_as_silent_after_heartbeat_interval_times_threshold() -> Non
 
 @pytest.mark.conformance("MB-02")
 def test_each_peer_gets_heartbeats_at_its_own_interval_without_gaps() -> None:
-    paces = Paces(DEFAULT.pace, {2: Pace(0.1, 0.3), 3: Pace(0.22, 1.1)})
+    paces = PeerTimings(DEFAULT.pace, {2: HeartbeatTiming(0.1, 0.3), 3: HeartbeatTiming(0.22, 1.1)})
     loop = SentinelLoop(1, DEFAULT, session=1, boot_id="b", ended="", paces=paces, now=0.0)
     loop.peers = {2: ("a", "b"), 3: ("a",)}
     sent: dict[int, list[tuple[float, int]]] = {2: [], 3: []}
@@ -95,7 +95,13 @@ def test_each_peer_gets_heartbeats_at_its_own_interval_without_gaps() -> None:
 def test_each_pair_of_nodes_has_its_own_suspicion_time() -> None:
     near, far = Peer(2, "2.x"), Peer(3, "3.x")
     loop = SentinelLoop(
-        1, DEFAULT, session=1, boot_id="b", ended="", paces=Paces(DEFAULT.pace, {3: Pace(0.2, 1.2)}), now=0.0
+        1,
+        DEFAULT,
+        session=1,
+        boot_id="b",
+        ended="",
+        paces=PeerTimings(DEFAULT.pace, {3: HeartbeatTiming(0.2, 1.2)}),
+        now=0.0,
     )
     order = Order(serial=1, incarnation="1.x", up=True, epoch=1, coordinator=1, watched=(near, far))
     loop.order(order, 0.0)
@@ -105,16 +111,16 @@ def test_each_pair_of_nodes_has_its_own_suspicion_time() -> None:
     for step in range(200):
         now = step / 100
         loop.tick(now)
-        for peer in loop.links.silent(now):
+        for peer in loop.links.silent_peers(now):
             found.setdefault(peer, now)
     assert found == {near: pytest.approx(0.3), far: pytest.approx(1.2)}
 
 
 def test_new_heartbeat_interval_of_a_peer_applies_after_all_nodes_know_it() -> None:
     loop = listening()
-    paces = Paces(DEFAULT.pace, {2: Pace(0.05, 0.2)})
+    paces = PeerTimings(DEFAULT.pace, {2: HeartbeatTiming(0.05, 0.2)})
     loop.retime(DEFAULT, 0.0, paces)
-    assert loop.paces.of(2) == Pace(0.05, 0.3)
+    assert loop.paces.of(2) == HeartbeatTiming(0.05, 0.3)
     assert suspects(loop, beats_ms=100, begin_s=0.0, until_s=1.0) == []
     assert suspects(loop, beats_ms=50, begin_s=1.0, until_s=4.0) == []
     assert loop.paces == paces

@@ -10,7 +10,7 @@ from in_memory.task_context import GivenContext
 
 from quorate.core.authority.forced_epoch import forced_epoch
 from quorate.core.authority.messages import Heard, Peer
-from quorate.core.quorum.recovery import way_to_force
+from quorate.core.quorum.recovery import plan_force_quorum
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.membership import CoordinatorRecord
@@ -67,12 +67,12 @@ async def test_replaced_database_is_not_read(tmp_path: Path) -> None:
 
 
 def test_force_is_not_proposed_beside_a_working_database_or_to_the_only_voter() -> None:
-    assert way_to_force(1, None, last_voter(7, 7).heard(), nodes=(1, 2, 3), voters=frozenset({3})) is None
-    assert way_to_force(1, None, (), nodes=(1, 2, 3), voters=frozenset({1})) is None
+    assert plan_force_quorum(1, None, last_voter(7, 7).heard(), nodes=(1, 2, 3), voters=frozenset({3})) is None
+    assert plan_force_quorum(1, None, (), nodes=(1, 2, 3), voters=frozenset({1})) is None
 
 
 def test_force_is_not_proposed_on_a_node_without_data() -> None:
-    assert way_to_force(1, None, (), nodes=(1, 2), voters=frozenset({2}), has_data=False) is None
+    assert plan_force_quorum(1, None, (), nodes=(1, 2), voters=frozenset({2}), has_data=False) is None
 
 
 def test_forced_node_names_a_lost_node_that_does_not_give_up() -> None:

@@ -10,7 +10,7 @@ from typing import TypeVar
 
 import pytest
 
-from quorate.core.group_run import BringOnline, ForceOffline, Respecify, TakeOffline
+from quorate.core.group_run import BringOnline, ForceOffline, TakeOffline, UpdateSpec
 from quorate.model.base import replace
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.decisions.outputs import SHARED, host_of
@@ -168,11 +168,11 @@ async def test_maintenance_of_a_resource_is_sent_to_its_host_only_once(
     async with connected(tmp_path) as host:
         host.say(inventory(state(WEB.id, "online")))
         await host.until(lambda: host.connection.has_reported)
-        host.connection.send(Respecify(WEB, maintained=True))
-        host.connection.send(Respecify(WEB, maintained=True))
+        host.connection.send(UpdateSpec(WEB, maintained=True))
+        host.connection.send(UpdateSpec(WEB, maintained=True))
         host.say(replace(state(WEB.id, "online"), maintained=True))
         await host.until(lambda: len(host.seen) == 2)
-        host.connection.send(Respecify(WEB))
+        host.connection.send(UpdateSpec(WEB))
         host.connection.send(TakeOffline(WEB.id, 1, "request"))
         await host.until(lambda: len(host.heard) == 2)
         assert host.heard == [kept, channel.Offline(WEB.id, 1)]
@@ -187,13 +187,13 @@ async def test_running_resource_stays_online_if_its_host_refuses_a_changed_prope
     async with connected(tmp_path) as host:
         host.say(inventory(state(WEB.id, "online")))
         await host.until(lambda: host.connection.has_reported)
-        host.connection.send(Respecify(WEB))
+        host.connection.send(UpdateSpec(WEB))
         refused = channel.CommandRefused(WEB.id, "open", channel.RefusalCode.PROPERTIES_INVALID, "no such property")
         host.say(refused, state(OTHER.id, "online"))
         await host.until(lambda: len(host.seen) == 2)
         assert host.seen == [(WEB.id, "online", ""), (OTHER.id, "online", "")]
         assert host.logged[0][0] == WEB.id
-        host.connection.send(Respecify(WEB))
+        host.connection.send(UpdateSpec(WEB))
         await host.until(lambda: len(host.heard) == 2)
         assert host.heard == [open_message(WEB)] * 2, "it is tried again"
 

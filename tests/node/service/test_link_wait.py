@@ -103,9 +103,9 @@ def asked(membership: Membership, view: AuthorityView, now: float) -> set[purpos
 def after_a_clean_stop() -> tuple[AuthorityView, Membership]:
     """Return what the only node of a cluster knows when it starts again."""
     view = AuthorityView(frozenset({1}))
-    view.note(keys.COORDINATOR, encode(CoordinatorRecord(node=1, epoch=1)), 2)
+    view.update_key(keys.COORDINATOR, encode(CoordinatorRecord(node=1, epoch=1)), 2)
     down = MemberRecord(node=1, state="down", incarnation="1.a", proof="released")
-    view.note(keys.member(1), encode(down), 3)
+    view.update_key(keys.member(1), encode(down), 3)
     view.position = Position(1, 3)
     return view, Membership(1, FAST, boot_id="b", new_incarnation=lambda: "1.b", now=0.0)
 

@@ -11,7 +11,7 @@ from in_memory.node_in_memory import faces_world
 from in_memory.task_context import GivenContext
 
 from decisions.small_cluster import SmallCluster
-from quorate.core.check_judge import CheckJudge
+from quorate.core.check_judge import CheckEvaluator
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.checks import CheckReport, CheckSpec
@@ -78,7 +78,7 @@ class Node:
         self.cluster.up(1)
         self.cluster.up(2)
         self.cluster.put(keys.SPEC_CHECK + "c", spec)
-        self.judge = CheckJudge(self.cluster.view, spec, 1, self.cluster.incarnation(1))
+        self.judge = CheckEvaluator(self.cluster.view, spec, 1, self.cluster.incarnation(1))
         self.now_s = 0.0
 
     def written(self, tries: str) -> str:
@@ -86,9 +86,9 @@ class Node:
         letters = ""
         for sign in tries:
             self.now_s += 2.0
-            self.judge.begin_try()
-            self.judge.end_try("no answer" if sign == "-" else "", self.now_s, self.now_s)
-            if (result := self.judge.news()) is not None:
+            self.judge.begin_attempt()
+            self.judge.end_attempt("no answer" if sign == "-" else "", self.now_s, self.now_s)
+            if (result := self.judge.report_to_write()) is not None:
                 self.cluster.put(keys.status_check(1, "c"), result)
             letters += result.state[0] if result is not None else "."
         return letters
@@ -113,10 +113,12 @@ def test_result_is_written_only_when_it_changes(recovery_ms: int, tries: str, wr
 def test_node_answers_the_failure_of_another_node_with_a_new_try_and_takes_that_back() -> None:
     node = Node(CheckSpec(name="c"))
     assert node.written("++") == "p."
-    node.judge.begin_try()
+    node.judge.begin_attempt()
     node.cluster.put(keys.status_check(2, "c"), CheckReport(incarnation=node.cluster.incarnation(2), state="failed"))
-    node.judge.end_try("", 5.0, 5.0)
-    assert (node.judge.news(), node.judge.needs_recheck()) == (None, True), "this try began before the failure"
+    node.judge.end_attempt("", 5.0, 5.0)
+    assert (node.judge.report_to_write(), node.judge.needs_recheck()) == (None, True), (
+        "this try began before the failure"
+    )
     assert node.written("++--+") == "p.p.p"
     assert not node.judge.needs_recheck()
 
@@ -124,7 +126,7 @@ def test_node_answers_the_failure_of_another_node_with_a_new_try_and_takes_that_
 def test_restart_of_the_service_does_not_end_a_failure() -> None:
     node = Node(spec := CheckSpec(name="c"))
     assert node.written("---") == "..f"
-    node.judge = CheckJudge(node.cluster.view, spec, 1, node.cluster.incarnation(1))
+    node.judge = CheckEvaluator(node.cluster.view, spec, 1, node.cluster.incarnation(1))
     assert node.written("-+") == ".r"
 
 

@@ -18,7 +18,7 @@ from quorate.core.authority.messages import Heard, Peer
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.authority.timings import DEFAULT
 from quorate.core.cluster_view import ClusterView
-from quorate.core.fencing.targets import Target, levels_of, targets, wait_before_fencing_s
+from quorate.core.fencing.targets import FenceTarget, fence_levels, fence_targets, wait_before_fencing_s
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace
 from quorate.model.fencing import FenceDevice, FenceHistory
@@ -81,7 +81,7 @@ class World:
         return FencingTask(context, self.agents, self.secret_keys, lambda: next(ticks) * TICK_S)
 
     async def fence(self, client: MemoryClient | None = None) -> bool:
-        done = await self.keeper(client=client).fence(Target(3, "3.a", SUSPICION.id))
+        done = await self.keeper(client=client).fence(FenceTarget(3, "3.a", SUSPICION.id))
         await self.look()
         return done
 
@@ -184,19 +184,19 @@ async def test_node_that_clears_the_suspicion_during_the_call_is_not_recorded_as
             return await called(agent, inputs, timeout_s)  # type: ignore[arg-type]
 
         made.agents.call = slow  # type: ignore[method-assign]
-        await keeper.fence(Target(3, "3.a", SUSPICION.id))
+        await keeper.fence(FenceTarget(3, "3.a", SUSPICION.id))
         await made.look()
         assert attestation_of(made.view.authority.members[3].record) is None
 
 
 async def test_node_is_fenced_by_the_author_of_the_suspicion_or_by_the_coordinator() -> None:
     async with world(device("ipmi")) as made:
-        assert targets(made.view, 1, leads=False) == (Target(3, "3.a", SUSPICION.id),)
-        assert targets(made.view, 2, leads=False) == ()
-        assert targets(made.view, 2, leads=True) == (Target(3, "3.a", SUSPICION.id),)
-        assert levels_of(made.view, 2) == ()
+        assert fence_targets(made.view, 1, leads=False) == (FenceTarget(3, "3.a", SUSPICION.id),)
+        assert fence_targets(made.view, 2, leads=False) == ()
+        assert fence_targets(made.view, 2, leads=True) == (FenceTarget(3, "3.a", SUSPICION.id),)
+        assert fence_levels(made.view, 2) == ()
         await made.fence()
-        assert targets(made.view, 1, leads=True) == ()  # the node is fenced already
+        assert fence_targets(made.view, 1, leads=True) == ()  # the node is fenced already
 
 
 async def test_failed_fencing_is_not_repeated_for_the_same_suspicion() -> None:
@@ -222,11 +222,11 @@ async def test_a_node_that_clears_the_suspicion_is_never_switched_off() -> None:
 
 async def test_fencing_waits_for_the_end_of_the_lease_if_heartbeats_are_blocked() -> None:
     async with world(device("ipmi")) as made:
-        target = Target(3, "3.a", SUSPICION.id)
+        target = FenceTarget(3, "3.a", SUSPICION.id)
         assert wait_before_fencing_s(made.view, target, DEFAULT) == 2 * DEFAULT.store_commit_timeout_s
         made.view.blocked_pairs = frozenset({(1, 3)})
         assert wait_before_fencing_s(made.view, target, DEFAULT) == DEFAULT.lease_s
-        assert wait_before_fencing_s(made.view, Target(3, "3.a", ""), DEFAULT) == 0.0, "it is down already"
+        assert wait_before_fencing_s(made.view, FenceTarget(3, "3.a", ""), DEFAULT) == 0.0, "it is down already"
 
 
 @pytest.mark.parametrize("sign", ["heartbeat", "request"])

@@ -131,7 +131,7 @@ async def _already_running(call: Call[ConfigurationRequest], wanted: Configurati
         spec = view.find(view.groups, group_name)
         state = group.state or (desired_state(view, spec.id) if spec is not None else "offline")
         for name, entry in group.resources.items() if state == "online" else ():
-            if spec is None or view.member(spec.id, name) is None:
+            if spec is None or view.find_resource(spec.id, name) is None:
                 new = CanRunRequest(type=entry.type, name=name, properties=entry.properties)
                 found[full_name(group_name, name)] = await find_already_running(call, new)
     return found

@@ -7,7 +7,7 @@ import msgspec
 from quorate.api.call import Call
 from quorate.control.groups.adoption import data_lineage, database_of
 from quorate.core.reasons import node_name
-from quorate.core.unmanaged import running_servers
+from quorate.core.unmanaged import unmanaged_server_errors
 from quorate.model.base import replace
 from quorate.model.problems import Refused, error
 from quorate.model.resources.database_jobs import DATA_DIRECTORY, JOB_VERB, DatabaseJob, DatabaseJobRequest, with_group
@@ -21,7 +21,9 @@ async def database_job(call: Call[DatabaseJobRequest]) -> DatabaseJob:
     """
     context, request = call.context, call.body
     spec = database_of(context.view, request.group)
-    if request.will_adopt and (servers := running_servers(context.view, spec.id)):  # their commits are not archived
+    if request.will_adopt and (
+        servers := unmanaged_server_errors(context.view, spec.id)
+    ):  # their commits are not archived
         raise Refused(servers)
     data, timeline = data_lineage(context.view, spec)
     others = (known.record for known in context.view.resources.values() if known.record.id != spec.id)

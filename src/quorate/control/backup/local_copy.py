@@ -67,7 +67,7 @@ def view_snapshot(snapshot: Backup, age_s: float) -> SnapshotView:
     view.reset(Position(manifest.generation, manifest.revision), items)
     members = view.authority.members
     coordinator = view.authority.coordinator
-    specifications, unreadable = dict[str, Plain](), dict(view.damaged) | dict(view.authority.damaged)
+    specifications, unreadable = dict[str, Plain](), dict(view.corrupt) | dict(view.authority.corrupt)
     for entry in snapshot.entries:
         found = spec_class_of(entry.key)
         if found is not None:

@@ -96,9 +96,9 @@ def find_differences(
         if unit.writes:
             found.append(unit)
     found += _sets(view, wanted)
-    found += _named_objects("fence_device", keys.SPEC_FENCE, view.fence_devices, wanted.fences, view.damaged)
-    found += _named_objects("alert_receiver", keys.SPEC_ALERT, view.alert_receivers, wanted.receivers, view.damaged)
-    found += _named_objects("check", keys.SPEC_CHECK, view.checks, wanted.checks, view.damaged)
+    found += _named_objects("fence_device", keys.SPEC_FENCE, view.fence_devices, wanted.fences, view.corrupt)
+    found += _named_objects("alert_receiver", keys.SPEC_ALERT, view.alert_receivers, wanted.receivers, view.corrupt)
+    found += _named_objects("check", keys.SPEC_CHECK, view.checks, wanted.checks, view.corrupt)
     found += _removed_types(view, wanted)
     own = _cluster(view, wanted, same_cluster=same_cluster)
     return [*found, own] if own.writes else found
@@ -201,7 +201,7 @@ def _group(
         unit.items.append(RestoreItem(action="added", kind="group", name=spec.name))
         if group in wanted.data:  # the keys of a group that still exists are newer than those of the backup
             unit.writes.append(put(keys.GROUP_DATA + group, wanted.data[group]))
-    elif known.record != spec or keys.SPEC_GROUP + group in view.damaged:
+    elif known.record != spec or keys.SPEC_GROUP + group in view.corrupt:
         unit.items.append(
             RestoreItem(action="changed", kind="group", name=spec.name, detail=_fields(known.record, spec))
         )
@@ -287,7 +287,7 @@ def _sets(view: ClusterView, wanted: BackupContents) -> list[RestoreUnit]:
     for own in sorted({*wanted.sets, *view.sets}):
         known, spec = view.sets.get(own), wanted.sets.get(own)
         unit, key = RestoreUnit(), keys.SPEC_SET + own
-        if known is not None and known.record == spec and key not in view.damaged:
+        if known is not None and known.record == spec and key not in view.corrupt:
             continue
         unit.guards.append(guard(key, known))
         if spec is None:
@@ -311,7 +311,7 @@ def _restored_types(view: ClusterView, wanted: BackupContents) -> list[RestoreUn
     found = []
     for name, record in sorted(wanted.types.items()):
         known, key = view.registered_types.get(name), keys.SPEC_TYPE + name
-        if known is None or known.record != record or key in view.damaged:
+        if known is None or known.record != record or key in view.corrupt:
             previous = f"{known.record.version} -> " if known is not None else ""
             detail = f"code that runs as root, version {previous}{record.version}"
             item = RestoreItem(action="changed" if known else "added", kind="resource_type", name=name, detail=detail)
@@ -391,7 +391,7 @@ def _cluster(view: ClusterView, wanted: BackupContents, *, same_cluster: bool) -
     unit, known = RestoreUnit(), cluster_record(view)
     if wanted.cluster is not None:
         spec = _wanted_cluster(known.record, wanted.cluster, same_cluster=same_cluster)
-        if spec != known.record or keys.SPEC_CLUSTER in view.damaged:
+        if spec != known.record or keys.SPEC_CLUSTER in view.corrupt:
             fields = _fields(known.record, spec)
             unit.items.append(RestoreItem(action="changed", kind="cluster", name=spec.name, detail=fields))
             unit.guards.append(guard(keys.SPEC_CLUSTER, known))

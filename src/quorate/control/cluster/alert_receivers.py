@@ -17,7 +17,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.names import name_problems, name_taken, unknown_input, unknown_name
 from quorate.control.execution.read_context import ReadContext, as_of, format_rfc3339
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
-from quorate.core.alerts import MAX_TRIES, including
+from quorate.core.alerts import MAX_TRIES, covering_alerts
 from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.versions import level_problems
 from quorate.core.reasons import node_name
@@ -217,7 +217,7 @@ def list_alerts(context: ReadContext) -> AlertList:
 
 
 def _alert(view: ClusterView, alert: Alert, wall_s: float) -> AlertView:
-    carriers = (*including(view, alert, wall_s), alert)
+    carriers = (*covering_alerts(view, alert, wall_s), alert)
     deliveries = {name: delivery for one in carriers for name, delivery in one.deliveries.items()}
     return AlertView(
         id=alert.id,

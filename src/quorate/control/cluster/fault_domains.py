@@ -13,7 +13,7 @@ from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import name_problems, name_taken, unknown_name
 from quorate.control.execution.read_context import ReadContext
 from quorate.core.cluster_view import ClusterView
-from quorate.core.fault_domains import Domains, containing, created_domains, fault_domains, path_of
+from quorate.core.fault_domains import Domains, created_domains, domain_path, fault_domains, path_of
 from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
@@ -34,7 +34,9 @@ def list_fault_domains(context: ReadContext) -> FaultDomainList:
     nodes: dict[str, list[str]] = {}
     for node, place in _places(view).items():
         nodes.setdefault(place.casefold(), []).append(node_name(view, node))
-    ordered = sorted(domains.values(), key=lambda one: [each.name.casefold() for each in containing(domains, one.name)])
+    ordered = sorted(
+        domains.values(), key=lambda one: [each.name.casefold() for each in domain_path(domains, one.name)]
+    )
     return FaultDomainList(
         domains=tuple(
             FaultDomainView(
@@ -162,7 +164,7 @@ def _places(view: ClusterView) -> dict[int, str]:
 
 def _kept(view: ClusterView, domains: Domains, changed: str = "") -> Domains:
     """Return the fault domains that persist even without nodes: the stored ones, and `changed` with its parents."""
-    stay = created_domains(view).domains.keys() | {one.name.casefold() for one in containing(domains, changed)}
+    stay = created_domains(view).domains.keys() | {one.name.casefold() for one in domain_path(domains, changed)}
     return {key: one for key, one in domains.items() if key in stay}
 
 
@@ -181,7 +183,7 @@ def _write(
     writes = [put(keys.SPEC_FAULT_DOMAINS, tree)] if tree != created_domains(view) else []
     for node, place in places.items():
         known = view.nodes[node].record
-        placed = with_fault_domains(known, containing(domains, place))
+        placed = with_fault_domains(known, domain_path(domains, place))
         if placed != known:
             writes.append(put(f"{keys.SPEC_NODE}{node}", placed))
     if not writes:

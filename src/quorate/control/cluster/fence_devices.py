@@ -16,7 +16,7 @@ from quorate.control.execution.names import name_problems, name_taken, unknown_n
 from quorate.control.execution.read_context import as_of
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
 from quorate.core.cluster_view import ClusterView
-from quorate.core.fencing.targets import agent_inputs
+from quorate.core.fencing.targets import agent_parameters
 from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
@@ -265,17 +265,17 @@ async def check_device(context: Context, name: str) -> FenceTest:
     except CannotOpen as problem:
         refusal = error("fence_secret_unreadable", where="secrets", device=device.name, why=problem)
         raise Refused([refusal]) from problem
-    result = await context.agents.call(device.agent, agent_inputs(device, secrets, 0, "", "monitor"), timeout_s)
+    result = await context.agents.call(device.agent, agent_parameters(device, secrets, 0, "", "monitor"), timeout_s)
     checks = [FenceCheck(action="monitor", succeeded=result.status == 0, found=_result_text(result, "answers"))]
     for number in sorted(map(int, device.plugs)):
         node = node_name(view, number)
         result = await context.agents.call(
-            device.agent, agent_inputs(device, secrets, number, node, "status"), timeout_s
+            device.agent, agent_parameters(device, secrets, number, node, "status"), timeout_s
         )
         checks.append(_plug_check(view, number, result))
     if len(device.plugs) > 1 and all(check.found == "on" for check in checks[1:]):
         # An agent for a single machine, such as fence_ipmilan, ignores the plug and would fence the wrong node.
-        inputs = agent_inputs(replace(device, plugs={"0": NO_PLUG}), secrets, 0, NO_PLUG, "status")
+        inputs = agent_parameters(replace(device, plugs={"0": NO_PLUG}), secrets, 0, NO_PLUG, "status")
         if (await context.agents.call(device.agent, inputs, timeout_s)).status == 0:
             found = "the agent ignores the plug, and would power off the wrong machine; create one device for each node"
             checks.append(FenceCheck(action="status", succeeded=False, found=found))

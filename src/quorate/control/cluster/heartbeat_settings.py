@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.authority.heartbeat_intervals import REACHES, Reach
-from quorate.core.authority.timings import PROFILES, in_force
+from quorate.core.authority.heartbeat_intervals import LOCALITIES, Locality
+from quorate.core.authority.timings import PROFILES, effective_timings
 from quorate.core.cluster_view import ClusterView
-from quorate.core.network.discovery import settings_of
+from quorate.core.network.discovery import heartbeat_settings_of
 from quorate.core.timing_advice import slowest_timings, takeover_bound_s
 from quorate.model.base import replace
 from quorate.model.nodes import ClusterSpec
@@ -32,13 +32,13 @@ def timing_problems(cluster: ClusterSpec) -> list[Problem]:
     """
     cluster = replace(cluster, settled_profile="")
     profile = PROFILES[cluster.profile]
-    if cluster.lease_ms and in_force(cluster.profile, lease_ms=cluster.lease_ms).problems():
-        min_ms = round(1000 * max(profile.shortest_lease_s, profile.suspicion_s + 0.001))
+    if cluster.lease_ms and effective_timings(cluster.profile, lease_ms=cluster.lease_ms).problems():
+        min_ms = round(1000 * max(profile.min_lease_s, profile.suspicion_s + 0.001))
         where, value = "properties.lease_ms", cluster.lease_ms
         return [error("lease_too_short", where=where, value=value, profile=cluster.profile, least_ms=min_ms)]
     found: list[Problem] = []
     reported: set[str] = set()
-    for distance in REACHES:
+    for distance in LOCALITIES:
         found += _minimum_problems(cluster, distance)
         problem = _timing_problem(cluster, distance)
         if problem is not None and problem.what not in reported:  # report the same problem only once
@@ -69,9 +69,9 @@ def takeover_warnings(view: ClusterView, changed: ClusterSpec) -> tuple[Problem,
     return (warning("takeover_changes", where="cluster", former=old_s, new=new_s),) if old_s != new_s else ()
 
 
-def _minimum_problems(cluster: ClusterSpec, distance: Reach) -> list[Problem]:
+def _minimum_problems(cluster: ClusterSpec, distance: Locality) -> list[Problem]:
     found: list[Problem] = []
-    settings = settings_of(cluster)
+    settings = heartbeat_settings_of(cluster)
     threshold, delay_ms = settings.thresholds[distance], settings.delays_ms[distance]
     if 0 < threshold < MIN_THRESHOLD:
         name = f"{distance}_threshold"
@@ -84,11 +84,11 @@ def _minimum_problems(cluster: ClusterSpec, distance: Reach) -> list[Problem]:
     return found
 
 
-def _timing_problem(cluster: ClusterSpec, distance: Reach) -> Problem | None:
-    timings = settings_of(cluster).timings(distance)
+def _timing_problem(cluster: ClusterSpec, distance: Locality) -> Problem | None:
+    timings = heartbeat_settings_of(cluster).timings(distance)
     if not timings.problems():
         return None
-    max_ms = int((timings.lease_s - timings.shortest_lease_s + timings.heartbeat_s) * 1000 + 1e-6)
+    max_ms = int((timings.lease_s - timings.min_lease_s + timings.heartbeat_s) * 1000 + 1e-6)
     return error(
         "timings_impossible",
         where=f"properties.{distance}_delay_ms",

@@ -11,7 +11,7 @@ from quorate.control.groups.placement_warnings import cluster_placement_warnings
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.backup_schedule import schedule_problems
 from quorate.core.cluster_view import ClusterView
-from quorate.core.membership.expulsion_limit import allowance
+from quorate.core.membership.expulsion_limit import expulsion_budget
 from quorate.core.membership.versions import functional_level, software_of
 from quorate.core.reasons import node_name
 from quorate.model import keys
@@ -67,7 +67,7 @@ def resume_failover(view: ClusterView, change_context: ChangeContext) -> Transac
     """
     known = cluster_record(view)
     done = ChangeResult(id=known.record.id, name=known.record.name)
-    found = allowance(view, change_context.at_s)
+    found = expulsion_budget(view, change_context.at_s)
     if found is None or not found.used:
         return no_change(replace(done, changed=False))
     released = replace(known.record, failover_resumed_at_s=change_context.at_s)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, put
 from quorate.control.execution.wait import Condition, Outcome
-from quorate.core.authority.lease_alone import ALONE_LEASE_S
+from quorate.core.authority.lease_alone import SINGLE_NODE_LEASE_S
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_title
 from quorate.model import keys
@@ -44,7 +44,7 @@ def _restart_warnings(view: ClusterView) -> list[Problem]:
     """Return a warning if the only node that is up lacks the longer single-node lease, as in version 1.0."""
     up = list(view.authority.up())
     runs = any(known.record.owner in up for known in view.assignments.values())
-    if len(up) != 1 or not runs or view.authority.members[up[0]].record.lease_ms >= 1000 * ALONE_LEASE_S:
+    if len(up) != 1 or not runs or view.authority.members[up[0]].record.lease_ms >= 1000 * SINGLE_NODE_LEASE_S:
         return []
     return [warning("groups_restart_with_new_keys", where="cluster", node=view.nodes[up[0]].record.name)]
 

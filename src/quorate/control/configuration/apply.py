@@ -102,7 +102,7 @@ def type_violations(view: ClusterView, wanted: Configuration, types: TypeCatalog
     for group_name, group in wanted.groups.items():
         spec = view.find(view.groups, group_name)
         for name, entry in group.resources.items():
-            current = view.member(spec.id, name) if spec is not None else None
+            current = view.find_resource(spec.id, name) if spec is not None else None
             if current is None or entry.properties != with_node_names(view, current.properties):
                 found[full_name(group_name, name)] = validate_with_type(
                     types, name, entry.type, entry.properties, current

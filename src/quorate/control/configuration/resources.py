@@ -38,7 +38,7 @@ class _Member(LocalValue):
 
     def find(self, view: ClusterView) -> ResourceSpec | None:
         group = view.find(view.groups, self.group)
-        return view.member(group.id, self.name) if group is not None else None
+        return view.find_resource(group.id, self.name) if group is not None else None
 
 
 def change_resources(commands: FileCommands) -> None:

@@ -15,7 +15,7 @@ from quorate.control.events.event import ClusterEvent, EventData
 from quorate.control.execution.group_state import last_report
 from quorate.core.cluster_view import ClusterView
 from quorate.core.incidents.planned_moves import moves_sentence
-from quorate.core.membership.quarantine import failures_of, quarantine
+from quorate.core.membership.quarantine import failures_of, quarantine_of
 from quorate.core.reasons import cause_sentence, format_reason, node_name, proof_sentence
 from quorate.model import keys
 from quorate.model.nodes import NodeIntent
@@ -156,7 +156,7 @@ class EventDetector:
 
     def _describe_quarantine(self, view: ClusterView, node: int) -> Iterator[ClusterEvent]:
         failures = failures_of(view, node).failures
-        found = quarantine(view, node, max(failures)) if failures else None
+        found = quarantine_of(view, node, max(failures)) if failures else None
         name, previous = node_name(view, node), self._quarantined.pop(node, None)
         if found is not None:
             self._quarantined[node] = max(failures)

@@ -51,7 +51,7 @@ class TransactionBuilder(MutableState):
         values = ((key, write.value if isinstance(write, Put) else None) for key, write in made.items())
         if not self.owns_view:
             self.view = self.view.copy_with_writes(())
-        self.view.execute(values)
+        self.view.apply_writes(values)
 
     def build(self, result: ChangeResult) -> Transaction[ChangeResult]:
         """Return the combined transaction, without warnings about health checks that a later command has fixed."""

@@ -25,7 +25,9 @@ def clone_problems(view: ClusterView, writes: Sequence[Write], types: TypeCatalo
     assert not wrong, f"an instance has no records of its own: {wrong}"
     of_groups = [one for one in writes if one.key.startswith(keys.SPEC_GROUP)]
     specs = (decode(one.value, GroupSpec, one.key) for one in of_groups if isinstance(one, Put))
-    if not of_groups or not (view.copied or view.needing or any(one.is_cloned or one.needs_copy_of for one in specs)):
+    if not of_groups or not (
+        view.cloned_groups or view.clone_dependents or any(one.is_cloned or one.needs_copy_of for one in specs)
+    ):
         return []
     changed = view.copy_with_writes((one.key, one.value if isinstance(one, Put) else None) for one in writes)
     before = list(_problems(view, types))
@@ -33,23 +35,25 @@ def clone_problems(view: ClusterView, writes: Sequence[Write], types: TypeCatalo
 
 
 def _problems(view: ClusterView, types: TypeCatalogue) -> Iterator[Problem]:
-    for group in view.copied.values():
+    for group in view.cloned_groups.values():
         for spec in view.resources_of.get(group.id, {}).values():
             if not may_be_copied(spec):
                 name, why = view.full_name(spec), _why_not_clonable(spec, types)
                 yield error("cannot_have_copies", where=f"resource.{name}", resource=name, why=why, group=group.name)
     yield from _health_check_problems(view)
-    known = ", ".join(sorted(group.name for group in view.copied.values())) or "there is none yet"
-    for group in view.needing.values():
+    known = ", ".join(sorted(group.name for group in view.cloned_groups.values())) or "there is none yet"
+    for group in view.clone_dependents.values():
         for name in group.needs_copy_of:
-            if name.casefold() not in view.copied:
+            if name.casefold() not in view.cloned_groups:
                 exists = view.find(view.stored_groups, name) is not None
                 why = "that group would run only once" if exists else "there would be no such group"
                 where = f"group.{group.name}.needs_copy_of"
                 yield error(
                     "needed_group_without_copies", where=where, group=group.name, needed=name, why=why, known=known
                 )
-    needs = {group.name.casefold(): list(map(str.casefold, group.needs_copy_of)) for group in view.needing.values()}
+    needs = {
+        group.name.casefold(): list(map(str.casefold, group.needs_copy_of)) for group in view.clone_dependents.values()
+    }
     try:
         TopologicalSorter(needs).prepare()
     except CycleError as cycle:
@@ -58,11 +62,13 @@ def _problems(view: ClusterView, types: TypeCatalogue) -> Iterator[Problem]:
 
 def _health_check_problems(view: ClusterView) -> Iterator[Problem]:
     """Yield a problem for each health check with which all instances would probe the one node that has a virtual IP."""
-    members = (spec for group in view.copied.values() for spec in view.resources_of.get(group.id, {}).values())
+    members = (spec for group in view.cloned_groups.values() for spec in view.resources_of.get(group.id, {}).values())
     for spec in (one for one in members if one.health_check):
         addresses = set(re.findall(r"\d+(?:\.\d+){3}|(?<=\[)[0-9a-fA-F:]+", spec.health_check))
         for other in (known.record for known in view.stored_resources.values()):
-            is_single = other.type == "ip_address" and all(group.id != other.group for group in view.copied.values())
+            is_single = other.type == "ip_address" and all(
+                group.id != other.group for group in view.cloned_groups.values()
+            )
             if is_single and (address := other.properties.get("address")) in addresses:
                 name = view.full_name(spec)
                 yield error("copies_check_one_node", where=f"resource.{name}", resource=name, address=address)

@@ -199,7 +199,7 @@ def with_damaged_revisions(view: ClusterView, guards: Iterable[Guard]) -> tuple[
     The cache has no version of a corrupt record, or only the last readable one, so the command's own guards would never
     hold.
     """
-    revisions = ((g, view.damaged_revision(g.key)) for g in guards)
+    revisions = ((g, view.corrupt_revision(g.key)) for g in guards)
     return tuple(g if revision is None else Unchanged(g.key, revision) for g, revision in revisions)
 
 

@@ -6,7 +6,7 @@ from collections.abc import Container
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.copies import may_be_active
-from quorate.core.failover.first_data import CREATING, creates_first_data
+from quorate.core.failover.first_data import CREATING, creates_initial_data
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec
@@ -104,7 +104,7 @@ def shown_status(view: ClusterView, resource: ResourceSpec) -> ResourceStatus:
         return ResourceStatus(state="offline", detail="its owner has no lease")
     if owner.record.state == "up" and owner.record.incarnation == assignment.incarnation:
         status = resource_status(view, resource)
-        is_new = status.state == "offline" and creates_first_data(view, resource)
+        is_new = status.state == "offline" and creates_initial_data(view, resource)
         return replace(status, state="starting", detail=CREATING) if is_new else status
     needed_proof = missing_proof(view, resource.group)
     if needed_proof is None:

@@ -41,7 +41,7 @@ def find_group(view: ClusterView, name: str, problems: list[Problem], where: str
     spec = found.record if found else view.find(view.stored_groups, name)
     if spec is None and (instance := parse_instance_name(view, name)) is not None:
         problems.append(error("name_of_a_copy", where=where, name=name, stored=instance[0].name))
-    elif spec is None and (group := view.copied.get(name.partition(AT)[0].casefold())) is not None:
+    elif spec is None and (group := view.cloned_groups.get(name.partition(AT)[0].casefold())) is not None:
         instances = (f"{group.name}{AT}{known.record.name}" for known in view.nodes.values())
         problems.append(unknown_name("group", name, instances, where))
     elif spec is None:
@@ -76,7 +76,7 @@ def find_instance_resource(view: ClusterView, name: str, problems: list[Problem]
         return find_resource(view, name, problems)
     stored = find_resource(view, f"{instance[0].id}/{own}", problems)
     group = find_group_or_instance(view, group_name, problems)
-    return view.member(group.id, own) if stored is not None and group is not None else None
+    return view.find_resource(group.id, own) if stored is not None and group is not None else None
 
 
 def find_resource(

@@ -20,16 +20,16 @@ from quorate.control.execution.group_state import (
 )
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import groups_that_need, health_of, is_clone_instance, working_nodes
+from quorate.core.copies import groups_that_need, instance_health, is_clone_instance, working_nodes
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.copies import obstacle_to_stop
 from quorate.core.failover.decide import decide
-from quorate.core.failover.first_data import first_data_fail, waits_for_first_data
+from quorate.core.failover.first_data import initial_data_failed, initial_data_wait
 from quorate.core.failover.limit import counted_failovers, failover_limit
-from quorate.core.membership.eviction_steps import stuck_groups, vote_obstacle
-from quorate.core.placement.choose import place
+from quorate.core.membership.eviction_steps import unmovable_groups, vote_obstacle
+from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
-from quorate.core.quorum.light_witness_view import record_settled
+from quorate.core.quorum.light_witness_view import is_record_settled
 from quorate.core.quorum.votes import MAX_VOTERS, NodeVote, VoteState, may_vote
 from quorate.model.nodes import NodeSpec
 from quorate.model.quorum.configuration import MEMBER_MODELS
@@ -114,10 +114,10 @@ def _instances_online(view: ClusterView, group: str) -> Outcome:
     """Return `done` if all instances that can run, or the one that `group` names, work. `failed` if one failed."""
     spec = view.groups[stored_id(group)].record
     decided = decide(PlacementState(view), spec, DecisionTime(0.0))
-    instances = [group] if is_clone_instance(group) else view.running_as(group)
+    instances = [group] if is_clone_instance(group) else view.assigned_ids(group)
     if decided.decisions or spec.id in view.assignments or not is_acknowledged(view, spec.id):
         return "pending"
-    found = {health_of(view, instance) for instance in instances}
+    found = {instance_health(view, instance) for instance in instances}
     if "starts" in found or any(why.code == "copy_starts" for why in decided.waits):
         return "pending"
     is_enough = not is_clone_instance(group) and len(working_nodes(view, group)) >= spec.copies
@@ -290,7 +290,7 @@ def _cannot_leave(view: ClusterView, group: str) -> bool:
         return now.phase == "run" and obstacle_to_stop(view, now, Reason(code="node_draining")) is not None
     return (
         not now.is_moving
-        and place(view, view.groups[group].record, "move", without=frozenset({now.owner})).best is None
+        and rank_nodes(view, view.groups[group].record, "move", without=frozenset({now.owner})).best is None
     )
 
 
@@ -316,7 +316,7 @@ def until_node_evicted(node: int) -> Condition:
         if eviction is None:
             return "failed"  # the eviction was canceled
         moving = any(view.assignments[group].record.is_moving for group in groups_of(view, node))
-        stuck = not eviction.force and not moving and node in view.authority.up() and bool(stuck_groups(view, node))
+        stuck = not eviction.force and not moving and node in view.authority.up() and bool(unmovable_groups(view, node))
         return "failed" if stuck or vote_obstacle(view, node) else "pending"
 
     return check
@@ -366,9 +366,9 @@ def _has_failed_permanently(view: ClusterView, group: str) -> bool:
         return False
     if not is_acknowledged(view, group):
         return False  # the owner has not seen the latest request yet, so the failure is older
-    if (why := waits_for_first_data(view, assignment)) is not None and why.code == "data_on_several_nodes":
+    if (why := initial_data_wait(view, assignment)) is not None and why.code == "data_on_several_nodes":
         return True  # only an administrator can choose between them
-    if first_data_fail(view, assignment):
+    if initial_data_failed(view, assignment):
         return True
     status = view.group_status(assignment)
     if status is None:
@@ -414,7 +414,7 @@ def votes_settled(view: ClusterView) -> bool:
     nodes = all(
         known.record.votes == int(may_vote(node, vote_state)) for node, known in _nodes_to_wait_for(view).items()
     )
-    return not view.authority.pending_voters and wanted == bool(spec.votes) and nodes and record_settled(view)
+    return not view.authority.pending_voters and wanted == bool(spec.votes) and nodes and is_record_settled(view)
 
 
 def until_quorum_settled() -> Condition:

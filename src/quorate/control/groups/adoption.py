@@ -9,11 +9,11 @@ from quorate.control.execution.wait import Condition, Outcome
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.replica_answers import replica_statuses, replicated_resource
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
-from quorate.core.placement.filters import demands, rule_against
-from quorate.core.placement.replicas import policy_of
+from quorate.core.placement.filters import requirements_of, violated_constraint
+from quorate.core.placement.replicas import durability_policy_of
 from quorate.core.placement.state import PlacementState, node_obstacle
 from quorate.core.reasons import format_reason, node_name
-from quorate.core.replication.adoption import adoption_of, identity, with_adoption
+from quorate.core.replication.adoption import adoption_number, data_identity, with_adoption
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error
@@ -39,7 +39,7 @@ def data_lineage(view: ClusterView, spec: ResourceSpec) -> tuple[str, int]:
         return "", 0
     record, statuses = known.record, (one.record for one in view.replicas.get(spec.id, {}).values())
     reached = (status.highest[0] for status in statuses if status.highest and status.data == record.data)
-    data = record.data.removesuffix(identity("", adoption_of(record.data))) or next(iter(record.given_up), "")
+    data = record.data.removesuffix(data_identity("", adoption_number(record.data))) or next(iter(record.given_up), "")
     return data, max(reached, default=record.generation)
 
 
@@ -83,11 +83,11 @@ def _obstacle(view: ClusterView, spec: ResourceSpec, node: int, wall_s: float) -
         return None
     if group.locked_from_moving:
         return Reason(code="locked_from_moving")
-    if node in policy_of(view, spec).never_primary:
+    if node in durability_policy_of(view, spec).never_primary:
         return Reason(code="never_primary", node=node, subject=spec.name)
     state = PlacementState(view, wall_s)
-    required = replace(demands(state, group, runs=True, room=False), replicated=False)
-    return node_obstacle(view, node, wall_s) or rule_against(state, group, node, required)
+    required = replace(requirements_of(state, group, runs=True, room=False), replicated=False)
+    return node_obstacle(view, node, wall_s) or violated_constraint(state, group, node, required)
 
 
 def _is_stopped(view: ClusterView, group: str) -> bool:

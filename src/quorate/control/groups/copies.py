@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
 from quorate.control.execution.lookup import guard_group, guard_intent
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import health_of, is_clone_instance
+from quorate.core.copies import instance_health, is_clone_instance
 from quorate.core.explain.remedies import steps_to_accept_group
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
@@ -27,7 +27,7 @@ def start_instance(
     If the group is stopped, only this instance starts.
     """
     intent, instance = view.intent(group.id), instance_id(group.id, node.node)
-    if node.node not in intent.stopped_on and health_of(view, instance) == "works":
+    if node.node not in intent.stopped_on and instance_health(view, instance) == "works":
         return no_change(ChangeResult(id=instance, name=view.group_name(instance), changed=False))
     if instance not in view.groups and (why := placement_violation(view, group, node.node, runs=True)) is not None:
         steps = "; ".join(steps_to_accept_group(PlacementState(view), group, [why])) or "remove this cause first"
@@ -71,7 +71,7 @@ def clone_needed_problems(view: ClusterView, group: GroupSpec, name: str) -> lis
     """Return a problem if groups that should be online need this cloned group. `name` is what is being stopped."""
     names = [
         spec.name
-        for spec in view.needing.values()
+        for spec in view.clone_dependents.values()
         if group.name.casefold() in map(str.casefold, spec.needs_copy_of) and wants_online(view.intent(spec.id))
     ]
     if not names:
@@ -82,6 +82,6 @@ def clone_needed_problems(view: ClusterView, group: GroupSpec, name: str) -> lis
 def require_single_instance(view: ClusterView, about: GroupSpec | ResourceSpec) -> None:
     """Raise Refused if a command for a single running program names a whole cloned group, or one of its resources."""
     group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
-    if not is_clone_instance(group.id) and (instances := view.running_as(group.id)) and group.is_cloned:
+    if not is_clone_instance(group.id) and (instances := view.assigned_ids(group.id)) and group.is_cloned:
         example = view.group_name(instances[0]) + ("" if about is group else f"/{about.name}")
         raise Refused([error("name_one_copy", where="group", group=group.name, example=example)])

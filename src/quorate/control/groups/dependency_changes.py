@@ -101,7 +101,9 @@ def show_impact(context: ReadContext, name: str) -> ImpactView:
 def _both(view: ClusterView, name: str, on: str) -> tuple[ResourceSpec, ResourceSpec]:
     problems: list[Problem] = []
     spec = find_resource(view, name, problems)
-    other = (view.member(spec.group, on) if spec is not None else None) or find_resource(view, on, problems, "on")
+    other = (view.find_resource(spec.group, on) if spec is not None else None) or find_resource(
+        view, on, problems, "on"
+    )
     if spec is None or other is None:
         raise Refused(problems)
     return spec, other

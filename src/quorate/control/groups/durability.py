@@ -8,8 +8,8 @@ from typing import Any, Final
 from quorate.control.execution.group_state import assignment_of
 from quorate.control.execution.names import unknown_name
 from quorate.core.cluster_view import ClusterView
-from quorate.core.explain.commits import missing_after
-from quorate.core.placement.replicas import policy_of, possible_nodes, primary_runs, replica_nodes
+from quorate.core.explain.commits import missing_standbys
+from quorate.core.placement.replicas import durability_policy_of, is_primary_running, possible_nodes, replica_nodes
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
@@ -75,12 +75,12 @@ def durability_problems(
 
 
 def _node_problems(view: ClusterView, before: ResourceSpec | None, spec: ResourceSpec) -> Iterator[Problem]:
-    policy, assignment = policy_of(view, spec), assignment_of(view, spec.group)
+    policy, assignment = durability_policy_of(view, spec), assignment_of(view, spec.group)
     where, group = "common.never_primary_nodes", view.groups[spec.group].record.name
-    newly_barred = policy.never_primary - policy_of(view, before).never_primary if before is not None else ()
+    newly_barred = policy.never_primary - durability_policy_of(view, before).never_primary if before is not None else ()
     if policy.never_primary and policy.never_primary >= set(possible_nodes(view, spec)):
         yield error("no_node_for_primary", where=where)
-    elif assignment is not None and assignment.owner in newly_barred and primary_runs(view, spec):
+    elif assignment is not None and assignment.owner in newly_barred and is_primary_running(view, spec):
         yield error("never_primary_is_primary", where=where, node=node_name(view, assignment.owner), group=group)
     available = max(len(policy.eligible(replica_nodes(view, spec))) - 1, 0)
     can = counted(available, "replica")
@@ -88,7 +88,7 @@ def _node_problems(view: ClusterView, before: ResourceSpec | None, spec: Resourc
         yield error("commits_would_always_wait", where="common.required_standbys", required=policy.required, can=can)
     elif available < policy.synchronous > 1:
         yield warning("fewer_synchronous", where="common.synchronous_standbys", wanted=policy.synchronous, can=can)
-    elif missing_after(view, spec):
+    elif missing_standbys(view, spec):
         yield warning("commits_will_wait", where="common.required_standbys", group=group)
 
 

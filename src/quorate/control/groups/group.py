@@ -32,12 +32,12 @@ from quorate.control.groups.requirements import (
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import working_nodes
-from quorate.core.failover.failed_check import would_leave
+from quorate.core.failover.failed_check import failed_check_on
 from quorate.core.failover.replica_answers import replica_reports
 from quorate.core.fencing.required_proof import missing_proof, missing_proofs_for_loss
-from quorate.core.placement.choose import choose, placement_violation
-from quorate.core.placement.filters import BY_RULE, INSTANCE_CODES, demands, rule_against
-from quorate.core.placement.state import EMPTYING_REASONS, PlacementState
+from quorate.core.placement.choose import choose_node, placement_violation
+from quorate.core.placement.filters import CONSTRAINT_CODES, INSTANCE_CODES, requirements_of, violated_constraint
+from quorate.core.placement.state import EVACUATION_CODES, PlacementState
 from quorate.core.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.base import replace
@@ -52,7 +52,7 @@ from quorate.model.shown_text import readable
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.groups import NewGroup
 
-REPORTED_ELSEWHERE: Final = EMPTYING_REASONS | INSTANCE_CODES | {"node_in_maintenance"}
+REPORTED_ELSEWHERE: Final = EVACUATION_CODES | INSTANCE_CODES | {"node_in_maintenance"}
 """Reasons against an owner that `owner_problems` does not report.
 
 A node that is down or stopping loses the group anyway, `maintenance_problems` reports maintenance, and a group waits
@@ -104,7 +104,7 @@ def change_group(
     changed = replace(spec, **fields)
     if changed == spec:
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
-    needed_proof = next(filter(None, (missing_proof(view, own) for own in view.running_as(spec.id))), None)
+    needed_proof = next(filter(None, (missing_proof(view, own) for own in view.assigned_ids(spec.id))), None)
     if needed_proof is not None and changed.required_proof != spec.required_proof:
         node, where = node_name(view, needed_proof.node), "properties.required_proof"
         raise Refused([error("required_proof_in_use", where=where, group=spec.name, node=node)])
@@ -142,7 +142,7 @@ def _owner_guards(view: ClusterView, group: str) -> tuple[Guard, ...]:
 
     They prevent lowering the required proof just as the owner fails and the proof starts to matter.
     """
-    members = (view.authority.members.get(view.assignments[own].record.owner) for own in view.running_as(group))
+    members = (view.authority.members.get(view.assignments[own].record.owner) for own in view.assigned_ids(group))
     return tuple(guard(keys.member(member.record.node), member) for member in members if member is not None)
 
 
@@ -250,9 +250,9 @@ def _move_to_other_node(view: ClusterView, spec: GroupSpec, change_context: Chan
         return None
     owner = known.record.owner
     found, placement_state = _owner_violation(view, spec, owner), PlacementState(view, change_context.at_s)
-    if (found is None or found.code not in BY_RULE) and would_leave(placement_state, spec, owner) is None:
+    if (found is None or found.code not in CONSTRAINT_CODES) and failed_check_on(placement_state, spec, owner) is None:
         return None
-    best, _ = choose(placement_state, spec, "move", owner=owner, without=frozenset({owner}), runs=True)
+    best, _ = choose_node(placement_state, spec, "move", owner=owner, without=frozenset({owner}), runs=True)
     if best is None or view.intent(spec.id).move is not None:
         return None
     return Move(id=change_context.audit_id, reason=change_context.reason, author=change_context.author, starts=True)
@@ -268,7 +268,10 @@ def _owner_violation(view: ClusterView, spec: GroupSpec, owner: int) -> Reason |
     if found is None or found.code != "node_draining":
         return found
     placement_state = PlacementState(view)
-    return rule_against(placement_state, spec, owner, demands(placement_state, spec, runs=True, room=True)) or found
+    return (
+        violated_constraint(placement_state, spec, owner, requirements_of(placement_state, spec, runs=True, room=True))
+        or found
+    )
 
 
 def owner_problems(view: ClusterView, spec: GroupSpec) -> list[Problem]:
@@ -323,7 +326,10 @@ def rename_group(
     def renamed(given: str) -> str:
         return request.name if given.casefold() == spec.name.casefold() else given
 
-    others = (view.groups[own].record for own in sorted((view.readers_of({spec.id}) | view.needing.keys()) - {spec.id}))
+    others = (
+        view.groups[own].record
+        for own in sorted((view.readers_of({spec.id}) | view.clone_dependents.keys()) - {spec.id})
+    )
     readers = [
         changed
         for one in others

@@ -35,9 +35,9 @@ def _set_view(context: ReadContext, spec: GroupSetSpec) -> GroupSetView:
         is_global=spec.is_global,
         startup_setting=spec.startup_setting,
         startup_count=spec.startup_count,
-        needed=StartOrder.needed(spec, len([group for group in spec.groups if group in view.groups])),
+        needed=StartOrder.required_count(spec, len([group for group in spec.groups if group in view.groups])),
         startup_delay_s=spec.startup_delay_s,
-        ready=StartOrder(view, context.wall_time_s()).set_ready(spec),
+        ready=StartOrder(view, context.wall_time_s()).is_set_ready(spec),
         description=spec.description,
     )
 

@@ -14,7 +14,7 @@ from quorate.control.groups.writes import change_group_intent, change_node_inten
 from quorate.control.local_time import format_moment
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import find_maintenance
-from quorate.core.group_run.resource_maintenance import maintained
+from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
@@ -147,7 +147,7 @@ def maintenance_warnings(view: ClusterView, wall_s: float) -> list[Problem]:
     found += [
         ("resource", view.resources[resource].record.name, one)
         for group in view.intents
-        for resource, one in maintained(view, group, wall_s).items()
+        for resource, one in resources_in_maintenance(view, group, wall_s).items()
         if resource in view.resources
     ]
     warnings = [

@@ -15,12 +15,12 @@ from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import group_locked_problems
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
-from quorate.core.explain.commits import missing_after_move
+from quorate.core.explain.commits import missing_standbys_after_move
 from quorate.core.explain.remedies import steps_to_accept_group
-from quorate.core.failover.failed_check import would_leave
+from quorate.core.failover.failed_check import failed_check_on
 from quorate.core.failover.replica_answers import replica_statuses, replicated_resource
-from quorate.core.placement.choose import place, placement_violation
-from quorate.core.placement.replicas import primary_runs
+from quorate.core.placement.choose import placement_violation, rank_nodes
+from quorate.core.placement.replicas import is_primary_running
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import format_reason
 from quorate.model.base import replace
@@ -49,7 +49,7 @@ def move_group(
         return no_change(ChangeResult(id=spec.id, name=spec.name, changed=False))
     elif target is not None:
         placement_state = PlacementState(view, change_context.at_s)
-        found = placement_violation(placement_state, spec, target.node) or would_leave(
+        found = placement_violation(placement_state, spec, target.node) or failed_check_on(
             placement_state, spec, target.node
         )
         if found is not None and not request.queue:
@@ -57,7 +57,7 @@ def move_group(
             problems.append(error("node_cannot_own", where="to", group=spec.name, node=target.name, reason=reason))
     elif not request.queue:
         placement_state = PlacementState(view, change_context.at_s)
-        placement = place(placement_state, spec, "move", without=frozenset({assignment.owner}))
+        placement = rank_nodes(placement_state, spec, "move", without=frozenset({assignment.owner}))
         if placement.best is None:
             others = [reason for reason in placement.against if reason.node != assignment.owner]
             reasons = "; ".join(format_reason(view, reason) for reason in others)
@@ -102,15 +102,17 @@ def _database_warnings(
 ) -> Iterator[Problem]:
     """Yield switchover warnings: a problem of the primary, such as slots that would be lost, and blocked commits."""
     spec = replicated_resource(view, group.id)
-    if spec is None or not primary_runs(view, spec):
+    if spec is None or not is_primary_running(view, spec):
         return
     owner = view.assignments[group.id].record.owner
     if (status := replica_statuses(view, spec.id).get(owner)) is not None and status.problem:
         yield warning("moved_primary_has_problem", where="group", group=group.name, why=status.problem)
     if not to:
-        best = place(PlacementState(view, change_context.at_s), group, "move", without=frozenset({owner})).best
+        best = rank_nodes(PlacementState(view, change_context.at_s), group, "move", without=frozenset({owner})).best
         to = best.node if best is not None else 0
-    if to and missing_after_move(view, spec, to) and not change_context.preview:  # a preview lists this in its steps
+    if (
+        to and missing_standbys_after_move(view, spec, to) and not change_context.preview
+    ):  # a preview lists this in its steps
         yield warning("commits_will_wait", where="group", group=group.name)
 
 

@@ -57,7 +57,7 @@ def move_to_group(
     problems += _owner_problems(view, source, target)
     for member in moving:
         problems += _not_offline_problems(view, member)
-        if holder := view.member(target.id, member.name):
+        if holder := view.find_resource(target.id, member.name):
             problems.append(name_taken("resource", view.full_name(holder), "group"))
         manifest = change_context.types.find(member.type)
         problems += singleton_problems(view, target.id, manifest, without=member.id) if manifest is not None else []

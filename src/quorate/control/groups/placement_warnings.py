@@ -6,7 +6,7 @@ import zoneinfo
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.placement.choose import placement_violation
-from quorate.core.placement.filters import BY_OTHERS, INSTANCE_CODES
+from quorate.core.placement.filters import INSTANCE_CODES, OTHER_GROUP_CODES
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import format_reason
 from quorate.model.base import replace
@@ -60,7 +60,7 @@ def _broken_rule_warnings(placement_state: PlacementState, spec: GroupSpec) -> l
     if not has_rules or known is None or known.record.phase != "run" or not wants_online(view.intent(spec.id)):
         return []
     found = placement_violation(placement_state, spec, known.record.owner)
-    if found is None or found.code not in BY_OTHERS - INSTANCE_CODES | {"label_missing"}:
+    if found is None or found.code not in OTHER_GROUP_CODES - INSTANCE_CODES | {"label_missing"}:
         return []
     reason = format_reason(view, found)
     return [warning("rule_broken", where=f"group.{spec.name}", group=spec.name, reason=reason)]

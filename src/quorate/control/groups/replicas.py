@@ -11,11 +11,11 @@ from quorate.control.execution.lookup import find_group, find_node
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
-from quorate.core.explain.commits import counting_replicas, lasting_replicas
+from quorate.core.explain.commits import eligible_standbys, remaining_standbys
 from quorate.core.explain.remedies import steps_to_bring_node_up
-from quorate.core.explain.replicas import DescribedReplica, describe_replicas, failing_replicas
+from quorate.core.explain.replicas import ReplicaDescription, describe_replicas, failing_replicas
 from quorate.core.failover.replica_answers import replica_statuses, replicated_resource
-from quorate.core.placement.replicas import primary_runs, replicas_at_work
+from quorate.core.placement.replicas import healthy_replicas, is_primary_running
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
@@ -49,7 +49,7 @@ def _request(
     spec, assignment = replicated_resource(view, group.id), assignment_of(view, group.id)
     if spec is None:
         raise Refused([error("nothing_replicated", where="group", group=group.name)])
-    if assignment is None or not primary_runs(view, spec):
+    if assignment is None or not is_primary_running(view, spec):
         raise Refused([error("primary_not_running", where="group", group=group.name)])
     replica = _described(view, group.id, node.node)
     if replica is None:
@@ -59,8 +59,8 @@ def _request(
     if replica.role in {"node_down", "incomplete"}:
         raise Refused([_unavailable_problem(view, group, node.node, replica, change_context.at_s)])
     # The transaction guards the intent, which holds the requests, so of two concurrent ones the second sees the first.
-    left = len(lasting_replicas(view, spec) - {node.node})
-    if node.node in counting_replicas(view, spec) and left < spec.required_standbys:
+    left = len(remaining_standbys(view, spec) - {node.node})
+    if node.node in eligible_standbys(view, spec) and left < spec.required_standbys:
         if rebuilds:
             resource = view.resource_name(spec)
             stops = error(
@@ -70,7 +70,7 @@ def _request(
         problems.append(warning("commits_will_wait", where="node", group=group.name))
     if rebuilds and change_context.preview:
         problems.append(warning("rebuild_replaces_data", where="node", group=group.name, node=node.name))
-    if rebuilds and not replicas_at_work(view, spec) - {node.node, assignment.owner}:
+    if rebuilds and not healthy_replicas(view, spec) - {node.node, assignment.owner}:
         problems.append(warning("rebuild_of_last_replica", where="node", group=group.name, node=node.name))
     intent = view.intent(group.id)
     stored = ReplicaRequest(id=change_context.audit_id, number=assignment.number, rebuilds=rebuilds)
@@ -81,7 +81,7 @@ def _request(
     return replace(change, result=replace(change.result, warnings=tuple(problems)))
 
 
-def _described(view: ClusterView, group: str, node: int) -> DescribedReplica | None:
+def _described(view: ClusterView, group: str, node: int) -> ReplicaDescription | None:
     found = describe_replicas(view, group)
     return next((one for one in found.replicas if one.node == node_name(view, node)), None) if found else None
 
@@ -92,7 +92,7 @@ def _problem_of(view: ClusterView, group: str, node: int) -> str:
 
 
 def _unavailable_problem(
-    view: ClusterView, group: GroupSpec, node: int, replica: DescribedReplica, wall_s: float
+    view: ClusterView, group: GroupSpec, node: int, replica: ReplicaDescription, wall_s: float
 ) -> Problem:
     """Return the problem of a replica whose node is down, or whose initial sync is incomplete."""
     if replica.role == "node_down":

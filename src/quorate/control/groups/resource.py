@@ -189,7 +189,7 @@ def rename_resource(
     problems: list[Problem] = []
     spec = find_resource(view, name, problems)
     problems += name_problems(request.name, "name")
-    holder = view.member(spec.group, request.name) if spec is not None else None
+    holder = view.find_resource(spec.group, request.name) if spec is not None else None
     if spec is not None and holder is not None and holder.id != spec.id:
         problems.append(name_taken("resource", view.full_name(holder), "name"))
     if spec is None or problems:

@@ -134,7 +134,7 @@ def create_resource(
     """
     types, problems = change_context.types, [*name_problems(request.name, "name"), *violations]
     group = find_group(view, request.group, problems)
-    if group is not None and (holder := view.member(group.id, request.name)):
+    if group is not None and (holder := view.find_resource(group.id, request.name)):
         problems.append(name_taken("resource", view.full_name(holder), "name"))
     manifest = of_type = types.find(request.type)
     if manifest is None:

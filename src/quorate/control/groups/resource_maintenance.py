@@ -15,7 +15,7 @@ from quorate.control.groups.copies import require_single_instance
 from quorate.control.groups.maintenance import maintenance_end_s, maintenance_verb, request_problems
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
-from quorate.core.group_run.resource_maintenance import maintained
+from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.model.base import replace
 from quorate.model.maintenance import Maintenance, ResourceMaintenance
 from quorate.model.problems import Problem, Refused, error
@@ -41,7 +41,7 @@ def set_resource_maintenance(
     if problems:
         raise Refused(problems)
     intent, assignment = view.intent(spec.group), assignment_of(view, spec.group)
-    maintenance_records = dict(maintained(view, spec.group, change_context.at_s))
+    maintenance_records = dict(resources_in_maintenance(view, spec.group, change_context.at_s))
     if request.on and assignment is not None:
         maintenance_records[spec.id] = ResourceMaintenance(
             author=change_context.author,

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from quorate.control.execution.group_state import assignment_of
 from quorate.core.cluster_view import ClusterView
-from quorate.core.placement.choose import choose
+from quorate.core.placement.choose import choose_node
 from quorate.core.reasons import node_name
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, error
@@ -42,6 +42,6 @@ def _certain_owner(view: ClusterView, group: GroupSpec, owners: tuple[int, ...])
     assignment = assignment_of(view, group.id)
     node = assignment.owner if assignment is not None else next(iter(group.preferred_owners), 0)
     others = frozenset(view.nodes) - {node} if assignment is not None else frozenset[int]()
-    best, _ = choose(view, group, "place", without=others, runs=True)
+    best, _ = choose_node(view, group, "place", without=others, runs=True)
     stays = view.intent(group.id).move is None and (not owners or node in owners)
     return node_name(view, node) if stays and best is not None and best.node == node else ""

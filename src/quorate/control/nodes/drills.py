@@ -16,7 +16,7 @@ from quorate.control.groups.resource import fail_resource
 from quorate.control.nodes.pause_drain_stop import drain_node
 from quorate.core.cluster_view import ClusterView
 from quorate.core.drills import active_drill, drill_sentence
-from quorate.core.forecast.losses import writes_of_loss
+from quorate.core.forecast.losses import declare_down_writes
 from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
@@ -72,7 +72,7 @@ def preview_drill(
         case "crash":
             writes = fail_resource(view, request.target, change_context).writes
         case "kill" | "isolate":
-            writes = tuple(Put(key, value) for key, value in writes_of_loss(view, {drill.node}))
+            writes = tuple(Put(key, value) for key, value in declare_down_writes(view, {drill.node}))
     warnings = tuple(replace(one, severity=Severity.WARNING) for one in violations)
     name = f"drill ({request.kind} {request.target})"
     return Transaction((), writes, ChangeResult(id=drill.id, name=name, warnings=warnings))

@@ -13,8 +13,8 @@ from quorate.control.groups.writes import change_node_intent
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.remedies import steps_to_accept_group
 from quorate.core.fencing.required_proof import groups_that_need_proof
-from quorate.core.membership.eviction_steps import bound_resources, stuck_groups, vote_obstacle
-from quorate.core.placement.choose import place
+from quorate.core.membership.eviction_steps import pinned_resources, unmovable_groups, vote_obstacle
+from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import format_reason
 from quorate.model import keys
@@ -83,9 +83,9 @@ def _group_problems(view: ClusterView, node: NodeSpec, *, force: bool) -> list[P
     """
     found: list[Problem] = []
     if node.node in view.authority.up():
-        for group in stuck_groups(view, node.node):
+        for group in unmovable_groups(view, node.node):
             spec = view.groups[group].record
-            found_against = place(view, spec, "move", without=frozenset({node.node})).against
+            found_against = rank_nodes(view, spec, "move", without=frozenset({node.node})).against
             against = [reason for reason in found_against if reason.node != node.node]
             name, reasons = spec.name, "; ".join(format_reason(view, reason) for reason in against)
             if force:
@@ -103,7 +103,7 @@ def _group_problems(view: ClusterView, node: NodeSpec, *, force: bool) -> list[P
                     steps=steps,
                 )
             )
-    for name in bound_resources(view, node.node):
+    for name in pinned_resources(view, node.node):
         if force:
             found.append(warning("resource_without_owner", where=name, node=node.name, resource=name))
         else:

@@ -10,7 +10,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_node, require
 from quorate.control.execution.secret_values import decrypt_secrets
 from quorate.core.cluster_view import ClusterView
-from quorate.core.fencing.targets import action_in, agent_inputs, levels_of
+from quorate.core.fencing.targets import agent_parameters, fence_action, fence_levels
 from quorate.model.fencing import FenceAction, FenceDevice
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error
@@ -23,7 +23,7 @@ def record_fence_request(
 ) -> Transaction[ChangeResult]:
     """Write the request's audit record, so that a node without quorum cannot fence. `acting_node` is the acting node."""
     node = require(find_node, view, name)
-    problems = [] if levels_of(view, node.node) else [error("fence_without_device", where="node", node=node.name)]
+    problems = [] if fence_levels(view, node.node) else [error("fence_without_device", where="node", node=node.name)]
     problems += [error("fence_of_own_node", where="node", node=node.name)] if node.node == acting_node else []
     if problems:
         raise Refused(problems)
@@ -34,9 +34,9 @@ def record_fence_request(
 async def run_fence_devices(context: Context, node: NodeSpec) -> tuple[Problem, ...]:
     """Try each level of fence devices in turn. Return their failures, or nothing if one level succeeded."""
     problems = list[Problem]()
-    for level in levels_of(context.view, node.node):
+    for level in fence_levels(context.view, node.node):
         for device in level:
-            if why := await _failure_of(context, device, node, action_in(level, device)):
+            if why := await _failure_of(context, device, node, fence_action(level, device)):
                 problems.append(error("fence_call_failed", where="node", device=device.name, node=node.name, why=why))
                 break
         else:
@@ -49,6 +49,6 @@ async def _failure_of(context: Context, device: FenceDevice, node: NodeSpec, act
         secrets = await in_thread(decrypt_secrets, device, context.secret_keys)
     except CannotOpen as problem:
         return str(problem)
-    inputs = agent_inputs(device, secrets, node.node, node.name, action)
+    inputs = agent_parameters(device, secrets, node.node, node.name, action)
     result = await context.agents.call(device.agent, inputs, float(device.timeout_s))
     return "" if result.status == 0 else result.detail or f"exit status {result.status}"

@@ -19,7 +19,7 @@ from quorate.control.execution.read_context import format_rfc3339
 from quorate.control.nodes.join_networks import network_problems, new_networks, with_detected_networks
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.remedies import step_to_install
-from quorate.core.membership.etcd_versions import etcd_versions, step_problems
+from quorate.core.membership.etcd_versions import etcd_versions, version_change_problems
 from quorate.core.membership.versions import incompatibility
 from quorate.model import keys
 from quorate.model.base import Value, decode, encode, replace
@@ -139,7 +139,7 @@ def joining_problems(view: ClusterView, cluster: ClusterSpec, request: Enrolment
     if why:
         steps = step_to_install(view, request.name)
         problems.append(error("software_incompatible", where="release", node=request.name, why=why, steps=steps))
-    problems += step_problems(etcd_versions(view), request.name, request.etcd)
+    problems += version_change_problems(etcd_versions(view), request.name, request.etcd)
     problems += _name_problems(view, request.name) + _port_problems(request)
     problems += network_problems(view, cluster, request.networks)
     problems += _fabric_address(cluster, cluster.next_node, request)[1]

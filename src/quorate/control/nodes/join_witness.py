@@ -12,7 +12,7 @@ from quorate.control.execution.change import ChangeContext, Transaction, delete,
 from quorate.control.execution.names import name_problems
 from quorate.control.nodes.join import author_guards, check_token, time_problems
 from quorate.core.cluster_view import ClusterView
-from quorate.core.membership.etcd_versions import etcd_versions, step_problems
+from quorate.core.membership.etcd_versions import etcd_versions, version_change_problems
 from quorate.model import keys
 from quorate.model.base import Value, replace
 from quorate.model.nodes import NodeSpec
@@ -63,7 +63,7 @@ def enroll_witness(
     author = author_guards(view, record, change_context.at_s)
     problems = name_problems(request.name, "name", host=True) + _address_problems(view, request)
     problems += time_problems(record, request.time_s, change_context.at_s)
-    problems += step_problems(etcd_versions(view), request.name, request.etcd)
+    problems += version_change_problems(etcd_versions(view), request.name, request.etcd)
     if key_hash is None:
         problems.append(error("certificate_request_bad", where="certificate_request"))
     if request.release != RELEASE:

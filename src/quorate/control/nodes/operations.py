@@ -16,7 +16,7 @@ from quorate.control.execution.read_context import as_of, format_rfc3339
 from quorate.control.groups.move import cancel_move
 from quorate.control.nodes.pause_drain_stop import resume_node
 from quorate.core.cluster_view import ClusterView
-from quorate.core.membership.upgrade_order import open_upgrade
+from quorate.core.membership.upgrade_order import pending_upgrade
 from quorate.core.reasons import node_name
 from quorate.model.change_id import change_id_time_s
 from quorate.model.problems import Refused, error, quoted
@@ -46,7 +46,7 @@ def _in_progress(view: ClusterView) -> Iterator[Operation]:
             yield _operation(view, eviction.id, "evict", node=number, author=eviction.author, reason=eviction.reason)
         if wanted.rebuild:
             yield _operation(view, wanted.rebuild, "rebuild-member", node=number)
-        if request := open_upgrade(view, number):
+        if request := pending_upgrade(view, number):
             yield _operation(view, request, "upgrade", node=number)
 
 

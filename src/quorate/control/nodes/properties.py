@@ -15,8 +15,8 @@ from quorate.control.execution.group_state import removed_label_problems
 from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import name_problems
 from quorate.core.cluster_view import ClusterView
-from quorate.core.fault_domains import containing, fault_domains
-from quorate.core.quorum.votes import further_losses, majority_of
+from quorate.core.fault_domains import domain_path, fault_domains
+from quorate.core.quorum.votes import failure_tolerance, majority_of
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import NODE, fields_of, read_common
@@ -80,9 +80,9 @@ def weight_problems(view: ClusterView, node: NodeSpec) -> list[Problem]:
         left = {voter for voter in voters - {node.node} if voter not in view.nodes or voter in nodes_with_weight}
         if not left or len(left & up) < majority_of(len(left)):
             return [error("store_would_lose_majority", where=where, node=node.name)]
-        further = further_losses(left, up)
+        further = failure_tolerance(left, up)
         minimum = further if minimum is None else min(minimum, further)
-    if minimum == 0 and further_losses(settled, up) > 0:
+    if minimum == 0 and failure_tolerance(settled, up) > 0:
         return [warning("no_spare_vote", where=where, node=node.name)]
     return []
 
@@ -95,7 +95,7 @@ def _place_node(view: ClusterView, wanted: NodeSpec, *, site_given: bool, proble
     """
     domains = fault_domains(view, without=wanted.node)
     inner = wanted.fault_domain
-    known_path = containing(domains, inner[0]) if inner else ()
+    known_path = domain_path(domains, inner[0]) if inner else ()
     outer, site = known_path[:-1], wanted.site
     if known_path and not site_given:
         site = next((one.name for one in outer if one.kind == "site"), "")

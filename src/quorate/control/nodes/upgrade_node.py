@@ -10,9 +10,9 @@ from quorate.control.execution.lookup import find_node, require
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.control.groups.writes import change_node_intent, guard_node_intent
 from quorate.core.cluster_view import ClusterView
-from quorate.core.member_timings import can_spare
+from quorate.core.member_timings import has_majority_without
 from quorate.core.membership.etcd_versions import installed_etcd_problems
-from quorate.core.membership.upgrade_order import open_upgrade
+from quorate.core.membership.upgrade_order import pending_upgrade
 from quorate.core.membership.versions import software_of
 from quorate.model.base import replace
 from quorate.model.nodes import UpgradeRequest
@@ -44,7 +44,7 @@ def until_node_upgraded(node: int) -> Condition:
     def check(view: ClusterView) -> Outcome:
         if node not in view.authority.up():
             return "failed"
-        if open_upgrade(view, node):
+        if pending_upgrade(view, node):
             return "pending"
         if software_of(view, node).etcd.restarts:
             return "failed" if (status := view.store_member_status(node)) is not None and status.fails else "pending"
@@ -68,6 +68,6 @@ def _previous_etcd_warnings(view: ClusterView, node: int) -> list[Problem]:
     spec, etcd = view.nodes[node].record, software_of(view, node).etcd
     if not spec.votes or etcd.restarts or not etcd.running or etcd.installed in {"", etcd.running}:
         return []
-    verb = "upgrade" if can_spare(view, node) else "restart"
+    verb = "upgrade" if has_majority_without(view, node) else "restart"
     where, old, new = f"node.{spec.name}", etcd.running, etcd.installed
     return [warning("member_runs_former_etcd", where=where, node=spec.name, verb=verb, running=old, installed=new)]

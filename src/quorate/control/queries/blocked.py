@@ -9,12 +9,12 @@ from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.local_time import format_moment
 from quorate.core.cluster_view import ClusterView
-from quorate.core.fencing.available_proof import lacks_secrets, nodes_without_automatic_proof
+from quorate.core.fencing.available_proof import missing_secrets, nodes_without_automatic_proof
 from quorate.core.fencing.required_proof import missing_proof, required_level
-from quorate.core.leftovers import found_elsewhere
-from quorate.core.membership.expulsion_limit import allowance
+from quorate.core.leftovers import misplaced_resources
+from quorate.core.membership.expulsion_limit import expulsion_budget
 from quorate.core.reasons import node_name, node_title, proof_sentence
-from quorate.core.unit_control import need_of_stop
+from quorate.core.unit_control import why_stop_is_needed
 from quorate.core.unmanaged import server_problems, servers_report
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.units import unit_of
@@ -23,7 +23,7 @@ from quorate.model.shown_text import counted, listed
 
 def expulsion_limit_problems(context: ReadContext) -> list[Problem]:
     """Return a problem if the cluster has suspended failover, because it has declared too many nodes down."""
-    found = allowance(context.view, context.wall_time_s())
+    found = expulsion_budget(context.view, context.wall_time_s())
     if found is None or found.left:
         return []
     return [
@@ -65,7 +65,7 @@ def proof_problems(view: ClusterView) -> list[Problem]:
                 found += [
                     warning("unit_requires_proof", where=where, unit=unit_of(spec.type), reason=why)
                     for spec in view.resources_of.get(group, {}).values()
-                    if (why := need_of_stop(view, spec))
+                    if (why := why_stop_is_needed(view, spec))
                 ]
             else:
                 found.append(warning("fence_device_missing", where=where, group=name, nodes=nodes))
@@ -82,7 +82,7 @@ def leftover_problems(view: ClusterView) -> list[Problem]:
             node=node_name(view, node),
             found=detail,
         )
-        for spec, node, detail in found_elsewhere(view)
+        for spec, node, detail in misplaced_resources(view)
     ]
 
 
@@ -103,7 +103,7 @@ def fence_problems(view: ClusterView) -> list[Problem]:
             options=" ".join(f"--secret-file {name}=FILE" for name in missing),
         )
         for device in (known.record for _, known in sorted(view.fence_devices.items()))
-        if (missing := lacks_secrets(device))
+        if (missing := missing_secrets(device))
     ]
 
 
@@ -115,7 +115,7 @@ def stuck_node_problems(view: ClusterView) -> list[Problem]:
 
 def stalled_problems(view: ClusterView) -> list[Problem]:
     """Return a problem for each node that keeps its lease while its daemon is stalled."""
-    names = (node_name(view, node) for node in sorted(view.authority.up().keys() & set(view.stalled_services)))
+    names = (node_name(view, node) for node in sorted(view.authority.up().keys() & set(view.stalled_daemons)))
     return [error("node_daemon_stalled", where=f"node.{name}", node=name) for name in names]
 
 

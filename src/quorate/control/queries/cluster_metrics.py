@@ -21,7 +21,7 @@ from quorate.core.copies import working_nodes
 from quorate.core.explain.replicas import backup_problems, describe_replicas
 from quorate.core.incidents.interruptions import interruption_cause
 from quorate.core.membership.versions import functional_level
-from quorate.core.quorum.outlook import quorum_status
+from quorate.core.quorum.outlook import quorum_summary
 from quorate.core.reasons import node_name
 from quorate.model.availability import NOT_COUNTED
 from quorate.model.quorum.configuration import QUORUM_VOTER
@@ -58,7 +58,7 @@ def cluster_metrics(context: ReadContext, heard: frozenset[int], *, has_lease: b
 
 
 def _quorum_metrics(context: ReadContext, heard: frozenset[int]) -> Iterator[Metric]:
-    now, is_reachable = quorum_status(context.view), context.cache_age_s() < STALE_AFTER_S
+    now, is_reachable = quorum_summary(context.view), context.cache_age_s() < STALE_AFTER_S
     # If the store is unreachable, its records are stale, and only heartbeats show which nodes are up.
     up = now.up if is_reachable else now.up & (heard | {QUORUM_VOTER})
     yield GaugeMetricFamily(
@@ -174,7 +174,7 @@ def _states(context: ReadContext, only: frozenset[int] | None) -> Iterator[Metri
     instances = GaugeMetricFamily(
         "quorate_cluster_group_copies", "The number of instances that work.", labels=("group",)
     )
-    for spec in view.copied.values() if only is None else ():
+    for spec in view.cloned_groups.values() if only is None else ():
         instances.add_metric((spec.name,), len(working_nodes(view, spec.id)))
     for group, known in view.groups.items():
         if known.record.is_cloned and view.instances.get(group):

@@ -54,7 +54,7 @@ def failure_counts(view: ClusterView, resource: ResourceSpec) -> FailureCounts:
     """Return the failures of a resource on its owner and on all other nodes, since the counts were last cleared."""
     assignment, valid = assignment_of(view, resource.group), view.intent(resource.group).clear_failures
     here = elsewhere = 0
-    for node, report in view.reports_about(resource.group):
+    for node, report in view.group_statuses(resource.group):
         status = report.resources.get(resource.id)
         if status is None or report.clear_failures != valid:
             continue
@@ -241,7 +241,5 @@ def _explained_cause(view: ClusterView, group: GroupView, wall_s: float) -> str:
     if group.state not in {"offline", "on_hold"}:
         return f"it is moving to {group.moving_to}" if group.moving_to else ""
     found = explain_group(view, group.id, decision_time_at(view, wall_s, {}))
-    first, *more = [why for why in found.findings if found.steps_against(why) or why not in found.resource_steps] or [
-        ""
-    ]
+    first, *more = [why for why in found.findings if found.remedies_for(why) or why not in found.resource_steps] or [""]
     return f"{first} ({'; '.join(more[:3])}{'; …' if more[3:] else ''})" if more else first

@@ -14,8 +14,8 @@ from quorate.control.queries.explain import decision_time_now
 from quorate.control.queries.objects import view_reasons
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fault_domains import fault_domains, nodes_inside
-from quorate.core.forecast.losses import Loss, loss_of
-from quorate.core.forecast.simulate import ForecastStep, Prediction, Unserved, predict, usual_course
+from quorate.core.forecast.losses import LossForecast, predict_loss
+from quorate.core.forecast.simulate import ForecastStep, Prediction, UnservedGroup, predict, predict_baseline
 from quorate.core.group_run.durations import interruption_ms, last_durations
 from quorate.core.reasons import cause_sentence, format_reason, node_name
 from quorate.model.base import replace
@@ -109,7 +109,7 @@ def sites_of(view: ClusterView) -> dict[str, frozenset[int]]:
 
 def _loss(context: ReadContext, lost: frozenset[int], of: str) -> Preview:
     current, decision_time, seen = context.view.copy_with_writes(()), decision_time_now(context), as_of(context)
-    found = loss_of(current, lost, decision_time)
+    found = predict_loss(current, lost, decision_time)
     return replace(
         _preview_with_names(current, current, found.prediction, seen, of),
         keeps_majority=found.keeps_majority,
@@ -122,9 +122,9 @@ def _loss(context: ReadContext, lost: frozenset[int], of: str) -> Preview:
 def forecast(context: ReadContext) -> Forecast:
     """Return what would happen if any one node, any one fault domain or the quorum resource were lost now."""
     current, decision_time, seen = context.view.copy_with_writes(()), decision_time_now(context), as_of(context)
-    usual = usual_course(current, decision_time)
+    usual = predict_baseline(current, decision_time)
     losses = (
-        _loss_view(current, seen, kind, name, loss_of(current, lost, decision_time, usual))
+        _loss_view(current, seen, kind, name, predict_loss(current, lost, decision_time, usual))
         for kind, name, lost in _losses(current)
     )
     return Forecast(as_of=seen, losses=tuple(losses))
@@ -146,7 +146,7 @@ def _losses(view: ClusterView) -> Iterator[tuple[str, str, frozenset[int]]]:
         yield "quorum", _quorum_name(view), frozenset({QUORUM_VOTER})
 
 
-def _loss_view(view: ClusterView, seen: AsOf, kind: str, name: str, loss: Loss) -> LossView:
+def _loss_view(view: ClusterView, seen: AsOf, kind: str, name: str, loss: LossForecast) -> LossView:
     shown = _preview_with_names(view, view, loss.prediction, seen, name, reason_data=False)
     moved = replace(loss.prediction, steps=loss.moved)
     return LossView(
@@ -204,7 +204,7 @@ def _preview_with_names(
         for number, step in enumerate(found.steps)
     )
 
-    def to_views(kept: tuple[Unserved, ...]) -> tuple[UnservedView, ...]:
+    def to_views(kept: tuple[UnservedGroup, ...]) -> tuple[UnservedView, ...]:
         return tuple(
             UnservedView(
                 group=group(one.group),

@@ -5,9 +5,9 @@
 
 from __future__ import annotations
 
-from quorate.core.authority.heartbeat_intervals import REACHES
+from quorate.core.authority.heartbeat_intervals import LOCALITIES
 from quorate.core.cluster_view import ClusterView
-from quorate.core.network.discovery import settings_of
+from quorate.core.network.discovery import heartbeat_settings_of
 from quorate.core.timing_advice import pairs_by_distance
 from quorate.model.nodes import ClusterSpec
 from quorate.schema.objects import HeartbeatIntervalsView
@@ -15,10 +15,10 @@ from quorate.schema.objects import HeartbeatIntervalsView
 
 def view_heartbeat_intervals(view: ClusterView, cluster: ClusterSpec) -> tuple[HeartbeatIntervalsView, ...]:
     """Return the heartbeat intervals in effect, from same subnet to cross-site."""
-    settings, pairs = settings_of(cluster), pairs_by_distance(view)
+    settings, pairs = heartbeat_settings_of(cluster), pairs_by_distance(view)
     name = {node: known.record.name for node, known in view.nodes.items()}
     shown = []
-    for distance in REACHES:
+    for distance in LOCALITIES:
         timings = settings.timings(distance)
         shown.append(
             HeartbeatIntervalsView(

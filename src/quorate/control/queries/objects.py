@@ -35,8 +35,8 @@ from quorate.core.explain.health_check import check_state_text
 from quorate.core.explain.replicas import describe_replicas
 from quorate.core.failover.limit import counted_failovers
 from quorate.core.fencing.required_proof import required_level
-from quorate.core.membership.admission_rules import is_needed
-from quorate.core.membership.quarantine import failures_of, quarantine
+from quorate.core.membership.admission_rules import overrides_quarantine
+from quorate.core.membership.quarantine import failures_of, quarantine_of
 from quorate.core.membership.versions import software_of
 from quorate.core.network.blocked_heartbeats import possibly_down
 from quorate.core.reasons import cause_sentence, format_reason, node_name
@@ -71,7 +71,7 @@ def node_state(view: ClusterView, node: int, wall_s: float) -> NodeState:
         return "being_evicted"
     member = view.authority.members.get(node)
     if member is None or member.record.state != "up":
-        if quarantine(view, node, wall_s) is not None and not is_needed(view, node, wall_s):
+        if quarantine_of(view, node, wall_s) is not None and not overrides_quarantine(view, node, wall_s):
             return "in_quarantine"
         return "joining" if node in view.authority.joins else "down"
     if node in view.suspended_nodes:
@@ -128,7 +128,9 @@ def view_node(context: ReadContext, node: int, *, with_defaults: bool = False) -
     used = view.occupancy.load(node).used
     down = member is not None and member.record.state == "down"
     state = node_state(view, node, context.wall_time_s())
-    kept_out = quarantine(view, node, context.wall_time_s()) if state in {"down", "joining", "in_quarantine"} else None
+    kept_out = (
+        quarantine_of(view, node, context.wall_time_s()) if state in {"down", "joining", "in_quarantine"} else None
+    )
     return NodeView(
         number=node,
         name=spec.name,

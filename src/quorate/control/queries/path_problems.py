@@ -11,10 +11,10 @@ from collections.abc import Iterable
 from quorate.control.execution.lookup import duplicate_node_problems
 from quorate.core.cluster_view import ClusterView
 from quorate.core.network.blocked_heartbeats import (
-    Pair,
-    blocked_at,
+    NodePair,
     find_blocked_pairs,
     is_blocked_from_joining,
+    one_way_peers,
     possibly_down,
 )
 from quorate.core.network.network_state import adapter_of
@@ -43,7 +43,7 @@ def joining_problem(view: ClusterView, node: int) -> Problem | None:
         return None
     leader, name, port = coordinator.record.node, node_name(view, node), view.nodes[node].record.heartbeat_port
     where, other = f"node.{name}", node_name(view, leader)
-    if node in blocked_at(view, leader):
+    if node in one_way_peers(view, leader):
         return error("joining_node_hears_nothing", where=where, node=name, coordinator=other, port=port)
     if node in view.unadmitted_members:
         return error("joining_node_not_heard", where=where, node=name, coordinator=other, port=port)
@@ -81,7 +81,7 @@ def _large_packets(view: ClusterView) -> list[Problem]:
     up = view.authority.up()
     found = []
     for network_id, network in sorted(view.networks.items(), key=lambda item: item[1].record.name):
-        pairs: set[Pair] = set()
+        pairs: set[NodePair] = set()
         for node in up:
             if view.authority.hears(node) is not None:
                 lost = view.paths[node].record.loses_large_packets.get(network_id, ())
@@ -104,7 +104,7 @@ def _strict_filters(view: ClusterView) -> list[Problem]:
     return [warning("strict_source_check", where="cluster", nodes=_names(view, strict))] if strict else []
 
 
-def _between(view: ClusterView, pairs: set[Pair], up: int) -> str:
+def _between(view: ClusterView, pairs: set[NodePair], up: int) -> str:
     """Return the names of the pairs of nodes.
 
     If one node has the problem with all other nodes, name only this node.

@@ -11,10 +11,10 @@ from collections.abc import Iterable
 
 from quorate.control.execution.context import Context
 from quorate.control.execution.read_context import as_of
-from quorate.core.authority.heartbeat_intervals import HeartbeatSettings, Reach, reach_of
-from quorate.core.authority.timings import Pace
+from quorate.core.authority.heartbeat_intervals import HeartbeatSettings, Locality, locality_of
+from quorate.core.authority.timings import HeartbeatTiming
 from quorate.core.cluster_view import ClusterView
-from quorate.core.network.discovery import locations_of, networks_without_heartbeats, settings_of
+from quorate.core.network.discovery import heartbeat_settings_of, locations_of, networks_without_heartbeats
 from quorate.core.network.paths import PathState
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
@@ -71,12 +71,12 @@ def _path(view: ClusterView, receiver: int, path: PathState) -> PathView:
     )
 
 
-def _heartbeat_interval(view: ClusterView, one: int, other: int) -> tuple[Reach, Pace]:
+def _heartbeat_interval(view: ClusterView, one: int, other: int) -> tuple[Locality, HeartbeatTiming]:
     """Return the distance between two nodes, and how often nodes at this distance send heartbeats."""
     specs = [view.nodes[node].record for node in (one, other) if node in view.nodes]
     locations = locations_of(specs, networks_without_heartbeats(view))
-    distance: Reach = reach_of(locations[one], locations[other]) if len(locations) > 1 else "same_subnet"
-    settings = settings_of(view.cluster.record) if view.cluster else HeartbeatSettings()
+    distance: Locality = locality_of(locations[one], locations[other]) if len(locations) > 1 else "same_subnet"
+    settings = heartbeat_settings_of(view.cluster.record) if view.cluster else HeartbeatSettings()
     return distance, settings.timings(distance).pace
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.control.execution.read_context import ReadContext, as_of
 from quorate.core.cluster_view import ClusterView
-from quorate.core.placement.choose import place
+from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import node_name
 from quorate.schema.objects import GroupPlaces, PlacesList
@@ -21,7 +21,7 @@ def list_candidate_nodes(context: ReadContext) -> PlacesList:
 def _places_of(view: ClusterView, state: PlacementState, group: str) -> GroupPlaces:
     spec, known = view.groups[group].record, view.assignments.get(group)
     owner = known.record.owner if known is not None else 0
-    found = place(state, spec, "failover", owner=owner, without=frozenset({owner}))
+    found = rank_nodes(state, spec, "failover", owner=owner, without=frozenset({owner}))
     could = tuple(candidate.node for candidate in found.candidates)
     cannot = view.authority.up().keys() - {owner, *could}
     return GroupPlaces(

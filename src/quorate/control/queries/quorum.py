@@ -17,9 +17,9 @@ from quorate.core.quorum.light_witness_view import light_witness_problem, record
 from quorate.core.quorum.outlook import (
     QUORUM_RESOURCE,
     WITNESS_HOST,
-    QuorumStatus,
+    QuorumSummary,
     keeps_quorum_without,
-    quorum_status,
+    quorum_summary,
     renews_without_store,
     storage_problem,
     voter_name,
@@ -43,7 +43,7 @@ def show_quorum(context: Context) -> QuorumView:
     view = context.view
     if view.cluster is None:
         raise not_formed_error(context)
-    spec, now = view.quorum_spec, quorum_status(view)
+    spec, now = view.quorum_spec, quorum_summary(view)
     voters = [_voter(view, node) for node in sorted(view.nodes)]
     if spec.kind and spec.kind not in LIGHT_KINDS:
         voters.append(_voter(view, QUORUM_VOTER))
@@ -84,7 +84,7 @@ def _voter(view: ClusterView, voter: int) -> VoterView:
 
 
 def _sentences(view: ClusterView) -> tuple[str, ...]:
-    now = quorum_status(view)
+    now = quorum_summary(view)
     forced = () if view.forced is None else (f"{forced_quorum_warning(view, view.forced.record).what}.",)
     return (*forced, *_describe_votes(view, now))
 
@@ -95,7 +95,7 @@ def forced_quorum_warning(view: ClusterView, forced: ForcedQuorum) -> Problem:
     return warning("quorum_forced", where="quorum", author=forced.author, at=forced.at, node=node, lost=lost)
 
 
-def _describe_votes(view: ClusterView, now: QuorumStatus) -> tuple[str, ...]:
+def _describe_votes(view: ClusterView, now: QuorumSummary) -> tuple[str, ...]:
     if not now.voters:
         return ("There are no voters yet.",)
     found = [f"Voters that are up: {len(now.up)} of {len(now.voters)}. Needed for a majority: {now.needed}."]

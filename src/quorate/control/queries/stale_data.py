@@ -8,7 +8,7 @@ from typing import Final
 from quorate.control.execution.read_context import ReadContext
 from quorate.core.authority.messages import Report
 from quorate.core.quorum.outlook import QUORUM_RESOURCE
-from quorate.core.quorum.recovery import Forcing
+from quorate.core.quorum.recovery import ForceQuorumPlan
 from quorate.core.quorum.votes import has_majority
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, error
@@ -89,7 +89,7 @@ def store_outage_remedy(
     return f"{why}. See the cause there: quorate status. If it shows no cause, open TCP ports {ports} between the nodes"
 
 
-def force_quorum_remedy(forcing: Forcing, nodes: Iterable[NodeSpec]) -> str:
+def force_quorum_remedy(forcing: ForceQuorumPlan, nodes: Iterable[NodeSpec]) -> str:
     """Return the sentences that follow `store_outage_remedy`: how to force quorum if that remedy is not possible."""
     named = {spec.node: spec.name for spec in nodes} | {QUORUM_VOTER: "quorum"}
     without = "".join(f" --without {name}" for voter, name in named.items() if voter in forcing.without)

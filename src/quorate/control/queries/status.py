@@ -38,7 +38,7 @@ from quorate.core.backup_schedule import backup_status_problems
 from quorate.core.cluster_view import ClusterView
 from quorate.core.core_group import cluster_address
 from quorate.core.explain.arrival import departure_text
-from quorate.core.explain.commits import waiting_commits
+from quorate.core.explain.commits import blocked_commits
 from quorate.core.explain.remedies import (
     is_admission_refused,
     runs_without_admission,
@@ -52,29 +52,29 @@ from quorate.core.explain.remedies import (
 )
 from quorate.core.explain.replicas import (
     backup_problems,
-    copying_nodes,
+    catching_up_nodes,
     failing_replicas,
     lagging_replicas,
     pending_changes,
     stalled_replicas,
 )
 from quorate.core.forecast.no_failover_target import find_groups_without_target
-from quorate.core.local_alerts import filter_problems
-from quorate.core.member_timings import can_spare, outdated_members
-from quorate.core.membership.admission_rules import is_needed
-from quorate.core.membership.eviction_steps import stuck_groups, vote_obstacle
-from quorate.core.membership.quarantine import Quarantine, quarantine
+from quorate.core.local_alerts import receiver_filter_problems
+from quorate.core.member_timings import has_majority_without, outdated_members
+from quorate.core.membership.admission_rules import overrides_quarantine
+from quorate.core.membership.eviction_steps import unmovable_groups, vote_obstacle
+from quorate.core.membership.quarantine import Quarantine, quarantine_of
 from quorate.core.membership.versions import (
     active_software,
-    cluster_range,
     functional_level,
     incompatibility,
+    release_range,
     software_of,
 )
 from quorate.core.network.blocked_heartbeats import find_blocked_pairs
-from quorate.core.placement.choose import place
+from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
-from quorate.core.quorum.outlook import quorum_status, storage_problem, storage_vote_obstacle, voter_name
+from quorate.core.quorum.outlook import quorum_summary, storage_problem, storage_vote_obstacle, voter_name
 from quorate.core.reasons import node_name
 from quorate.core.timing_advice import (
     lease_advice,
@@ -97,7 +97,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
     if view.cluster is None:
         raise not_formed_error(context)
     cluster = view.cluster.record
-    span = cluster_range(active_software(view))
+    span = release_range(active_software(view))
     coordinator = view.authority.coordinator
     store, groups = view_store(view), list_groups(context).groups
     heartbeat_intervals = view_heartbeat_intervals(view, cluster)
@@ -135,7 +135,7 @@ def cluster_status(context: ReadContext) -> ClusterStatus:
 
 def view_store(view: ClusterView) -> StoreView:
     """Return the store's voters, which of them are up, and how many more can be lost."""
-    now = quorum_status(view)
+    now = quorum_summary(view)
     return StoreView(
         voters=tuple(voter_name(view, voter) for voter in sorted(now.voters)),
         voters_up=tuple(voter_name(view, voter) for voter in sorted(now.up)),
@@ -175,7 +175,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     for node in sorted(view.nodes):
         if view.node_intent(node).eviction is not None:
             found += _eviction_problems(view, node, context.wall_time_s())
-        elif node not in view.authority.up() and (kept_out := quarantine(view, node, context.wall_time_s())):
+        elif node not in view.authority.up() and (kept_out := quarantine_of(view, node, context.wall_time_s())):
             found.append(_quarantine_problem(view, node, kept_out, context.wall_time_s()))
         elif node not in view.authority.up():
             found += _absent_node_problems(view, node, context.wall_time_s())
@@ -187,7 +187,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
         found += backup_status_problems(view.cluster.record, backup_status, context.wall_time_s())
     found += checkpoint_problems(view)
     found += member_problems(view)
-    for name in (node_name(view, node) for node in outdated_members(view) if not can_spare(view, node)):
+    for name in (node_name(view, node) for node in outdated_members(view) if not has_majority_without(view, node)):
         found.append(warning("member_timings_wait", where=f"node.{name}", node=name))
     found += key_problems(view)
     found += certificate_problems(view, context.wall_time_s())
@@ -195,7 +195,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += path_problems(view, is_outdated=context.cache_age_s() >= STALE_AFTER_S)
     found += lease_choice_warnings(view)
     found += _network_problems(view)
-    for key, why in sorted((view.damaged | view.authority.damaged).items()):
+    for key, why in sorted((view.corrupt | view.authority.corrupt).items()):
         found.append(error("record_damaged", where=key, record=key, why=why))
     found += _forecast_problems(view, context.wall_time_s())
     found += proof_problems(view)
@@ -203,7 +203,7 @@ def _problems(context: ReadContext, store: StoreView, groups: tuple[GroupView, .
     found += stop_problems(view)
     found += version_problems(view)
     found += failing_checks(view)
-    found += filter_problems(view)
+    found += receiver_filter_problems(view)
     outages = outage_problems(view, groups, context.wall_time_s())
     found += failure_problems(view, context.wall_time_s(), outages)
     found += maintenance_warnings(view, context.wall_time_s())
@@ -225,7 +225,7 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
         spec = view.resources[resource].record
         name, group = view.resource_name(spec), view.groups[spec.group].record.name
         where, stalled = f"resource.{name}", dict(stalled_replicas(view, spec))
-        if (waiting := waiting_commits(view, spec)) is not None:
+        if (waiting := blocked_commits(view, spec)) is not None:
             steps = "; ".join(waiting.steps)
             found.append(error("commits_wait", where=where, group=group, why=waiting.why, steps=steps))
         for node, lag in lagging_replicas(view, spec):
@@ -282,7 +282,7 @@ def _forecast_problems(view: ClusterView, wall_s: float) -> list[Problem]:
         stuck = list[str]()
         for group in groups:
             own = view.groups[group].record.name
-            if copying := [node_name(view, one) for one in copying_nodes(view, group)]:
+            if copying := [node_name(view, one) for one in catching_up_nodes(view, group)]:
                 found.append(warning("replicas_not_ready", where=f"group.{own}", group=own, nodes=listed(copying)))
             else:
                 stuck.append(own)
@@ -350,9 +350,9 @@ def _eviction_problems(view: ClusterView, node: int, wall_s: float) -> list[Prob
     if node not in view.authority.up() or (eviction is not None and eviction.force):
         return []
     found, placement_state = [], PlacementState(view, wall_s)
-    for group in stuck_groups(view, node):
+    for group in unmovable_groups(view, node):
         spec = view.groups[group].record
-        against = [reason for reason in place(placement_state, spec, "move").against if reason.node != node]
+        against = [reason for reason in rank_nodes(placement_state, spec, "move").against if reason.node != node]
         steps = (
             "; or ".join(steps_to_accept_group(placement_state, spec, against))
             or "wait until another node can take the group"
@@ -368,6 +368,6 @@ def _quarantine_problem(view: ClusterView, node: int, kept_out: Quarantine, wall
         counted(kept_out.failures, "time"),
     )
     where, steps = f"node.{name}", "; ".join(steps_to_bring_node_up(view, node, wall_s))
-    if is_needed(view, node, wall_s):
+    if overrides_quarantine(view, node, wall_s):
         return warning("quarantine_suspended", where=where, node=name, times=times, until=until, steps=steps)
     return warning("node_quarantined", where=where, node=name, times=times, until=until, steps=steps)

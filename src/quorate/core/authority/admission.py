@@ -53,12 +53,12 @@ class Admissions:
         """Take over an admission with an unknown outcome, which the sentinel kept when the previous daemon exited."""
         self.candidates.setdefault(unsettled.peer, Candidate(unsettled.peer, unsettled=unsettled))
 
-    def note_order(self, serial: int, context: StepContext) -> None:
+    def record_order(self, serial: int, context: StepContext) -> None:
         """Record `serial` as the first order that counts the new candidates."""
         for candidate in self.candidates.values():
             if candidate.counting and candidate.order_serial == 0:
                 candidate.order_serial = serial
-                context.due(context.now)
+                context.schedule(context.now)
 
     def step(self, context: StepContext) -> None:
         """Advance every admission by one step, from the join requests in the view."""
@@ -76,8 +76,8 @@ class Admissions:
             self._advance(self.candidates[peer], known, context)
         for peer, candidate in list(self.candidates.items()):
             unsettled = candidate.unsettled
-            if unsettled is not None and view.is_past(unsettled.guarded_key, unsettled.guarded_revision):
-                context.note(8, "admission settled by the view", peer.node)
+            if unsettled is not None and view.changed_since(unsettled.guarded_key, unsettled.guarded_revision):
+                context.log_rule(8, "admission settled by the view", peer.node)
                 candidate.unsettled = None
             if candidate.unsettled is None and (peer not in wanted or self._is_up(peer, context)):
                 del self.candidates[peer]
@@ -104,7 +104,7 @@ class Admissions:
                 candidate.counting, candidate.order_serial = False, 0
             return
         candidate.counting = True
-        if context.sentinel_follows(candidate.order_serial):
+        if context.sentinel_confirmed(candidate.order_serial):
             self._admit(candidate, known, context)
 
     def _admit(self, candidate: Candidate, known: Versioned[JoinRequest], context: StepContext) -> None:
@@ -129,10 +129,10 @@ class Admissions:
             Unchanged(keys.COORDINATOR, coordinator.revision),
             Unchanged(keys.join(node), known.revision),
             place,
-            *context.view.listing(node),
+            *context.view.eviction_guards(node),
         )
         if context.commit(purposes.Admit(node), guards, (put_member(admitted), Delete(keys.join(node)))):
-            context.note(11, "repeat admission" if candidate.unsettled else "admit", node)
+            context.log_rule(11, "repeat admission" if candidate.unsettled else "admit", node)
             candidate.unsettled = Unsettled(
                 "admission", candidate.peer, coordinator.record.epoch, keys.join(node), known.revision
             )
@@ -144,7 +144,7 @@ class Admissions:
         if purposes.Admit(node) not in context.busy and context.commit(
             purposes.WithdrawAdmission(node), (Unchanged(keys.join(node), known.revision),), (Delete(keys.join(node)),)
         ):
-            context.note(8, "consume join request", node)
+            context.log_rule(8, "consume join request", node)
 
     def handle_outcome(self, node: int, outcome: Outcome) -> None:
         """Process the outcome of the admission of `node`, or of its withdrawal."""

@@ -35,7 +35,7 @@ class AuthorityView:
         self.pending_voters: frozenset[int] = frozenset()
         """Nodes whose vote is being changed, so that they may or may not be voters. Every proof must hold in both
         cases."""
-        self.one_may_suffice = False
+        self.has_light_witness = False
         """True if a light witness is configured: then any voter alone can become a majority (decision 0035)."""
         self.position = Position(0, 0)
         self.coordinator: Versioned[CoordinatorRecord] | None = None
@@ -52,7 +52,7 @@ class AuthorityView:
         """How many nodes the cluster may still declare down without an operator; None if there is no limit."""
         self.stopping: frozenset[int] = frozenset()
         """Nodes that have begun a clean stop. The daemon sets this attribute."""
-        self.damaged: dict[str, str] = {}
+        self.corrupt: dict[str, str] = {}
         self._revisions: dict[str, int] = {}
 
     def copy(self) -> AuthorityView:
@@ -68,27 +68,27 @@ class AuthorityView:
             return
         self.coordinator, self.members, self.joins, self._revisions = None, {}, {}, {}
         self.listed, self.paths = {}, {}
-        self.damaged.clear()
+        self.corrupt.clear()
         for item in items:
-            self.note(item.key, item.value, item.mod_revision)
+            self.update_key(item.key, item.value, item.mod_revision)
         self.position = position
 
     def apply(self, position: Position, changes: Iterable[Change]) -> None:
         """Apply watch events, which are complete up to `position`."""
         for change in changes:
-            self.note(change.key, change.value, change.mod_revision)
+            self.update_key(change.key, change.value, change.mod_revision)
         self.position = max(self.position, position)
 
-    def note(self, key: str, value: bytes | None, revision: int) -> None:
+    def update_key(self, key: str, value: bytes | None, revision: int) -> None:
         """Update one key if `revision` is newer than the revision that the view has for it."""
-        if revision <= self._revisions.get(key, 0) or not _is_of_authority(key):
+        if revision <= self._revisions.get(key, 0) or not _is_authority_key(key):
             return
         self._revisions[key] = revision
         try:
             self._store(key, value, revision)
-            self.damaged.pop(key, None)
+            self.corrupt.pop(key, None)
         except (Damaged, ValueError) as error:
-            self.damaged[key] = str(error)
+            self.corrupt[key] = str(error)
 
     def _store(self, key: str, value: bytes | None, revision: int) -> None:
         if key == keys.COORDINATOR:
@@ -122,13 +122,13 @@ class AuthorityView:
         """The newest epoch that this daemon knows."""
         return self.coordinator.record.epoch if self.coordinator else 0
 
-    def is_past(self, key: str, revision: int) -> bool:
+    def changed_since(self, key: str, revision: int) -> bool:
         """Return True if the key was changed or deleted after `revision`.
 
         A transaction that is guarded by `revision` can then no longer commit. A full read does not show earlier
         deletions, so a missing key counts as deleted if the view is complete beyond `revision`.
         """
-        assert _is_of_authority(key), key
+        assert _is_authority_key(key), key
         known = self._revisions.get(key)
         return known > revision if known is not None else self.position.revision > revision > 0
 
@@ -136,7 +136,7 @@ class AuthorityView:
         """Return True if the node belongs to the cluster. If the store lists no node at all, every node does."""
         return not self.listed or node in self.listed
 
-    def listing(self, node: int) -> tuple[Guard, ...]:
+    def eviction_guards(self, node: int) -> tuple[Guard, ...]:
         """Return the guard that makes a transaction fail if the node is evicted before it commits."""
         revision = self.listed.get(node)
         return () if revision is None else (Unchanged(f"{keys.SPEC_NODE}{node}", revision),)
@@ -163,7 +163,7 @@ class AuthorityView:
             return None
         return frozenset(peer for row in known.record.heard.values() for peer in row)
 
-    def votes_block(self, up: Iterable[int]) -> bool:
+    def blocks_majority(self, up: Iterable[int]) -> bool:
         """Return True if every majority of the voters contains a node of `up` (rule 4).
 
         Without this, the remaining voters could commit a new coordinator that no node of `up` knows about.
@@ -175,19 +175,19 @@ class AuthorityView:
         worst = self.voters | (self.pending_voters - here)
         return all(len(voters - here) < len(voters) // 2 + 1 for voters in (self.voters, worst))
 
-    def shuts_store_out(self, up: Iterable[int]) -> bool:
+    def is_needed_for_quorum(self, up: Iterable[int]) -> bool:
         """Return True if the store can commit no write without the vote of a node in `up` (rule 4).
 
         With two voters and a light witness, the result is False if one voter is recorded as down. That voter may be
         alive, win the witness record and remove the other node's vote, and the other nodes would not learn of it.
         """
         here = set(up)
-        if self.one_may_suffice and (self.voters | self.pending_voters) - here:
+        if self.has_light_witness and (self.voters | self.pending_voters) - here:
             return False
-        return self.votes_block(here)
+        return self.blocks_majority(here)
 
 
-def _is_of_authority(key: str) -> bool:
+def _is_authority_key(key: str) -> bool:
     """Return True for the few keys that this view tracks. Their revisions are remembered even after a deletion."""
     if key.startswith(keys.STATUS):
         return key.endswith(keys.PATHS) and key.count("/") == 2

@@ -2,7 +2,7 @@
 
 The starting node suspects the recorded coordinator and waits for its lease to expire, as a node that is up would. But
 the starting node has not been admitted, so the coordinator may keep its authority without this node's acknowledgements.
-Therefore `_allowed` adds conditions, and every member record behind the decision guards the forming transaction.
+Therefore `_forming_condition` adds conditions, and every member record behind the decision guards the forming transaction.
 
 While a node tries to form the cluster, it also asks to be admitted. It stops trying when it hears a coordinator.
 """
@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.authority.failure_detection import QUIET_AFTER_CLEARING_WAITS
+from quorate.core.authority.failure_detection import BACKOFF_AFTER_CLEARING_WAITS
 from quorate.core.authority.forced_epoch import on_older_timeline
 from quorate.core.authority.messages import Peer, Unsettled
 from quorate.core.authority.step_context import (
@@ -22,7 +22,7 @@ from quorate.core.authority.step_context import (
     peer_of,
     put_coordinator,
     put_member,
-    with_times,
+    with_lease_times,
 )
 from quorate.model import keys
 from quorate.model.base import replace
@@ -44,14 +44,14 @@ class Formation:
         """Revision of the coordinator's member record with the suspicion that began the wait; 0 without a suspicion."""
         self._adopting = 0
         self._wait_began_at = 0.0
-        self._left_alone_until = 0.0
+        self._backoff_until = 0.0
         """Until when this node does not suspect the recorded coordinator again, which has just cleared a suspicion."""
         self._count = 0
         self._replaced: set[Peer] = set()
         self.replaced_nodes: frozenset[int] = frozenset()
         """The nodes found by `_hears_replaced_cluster`, for which this node waits."""
         self._noted_waiting = False
-        self.acknowledges_nobody = False
+        self.withholds_acks = False
         """True if this node acknowledges no peer, because it wants to form the cluster. Its acknowledgements could
         otherwise extend the previous coordinator's authority beyond the wait (rules 5 and 13)."""
         self.order_serial = 0
@@ -64,13 +64,13 @@ class Formation:
     def reset(self, now: float) -> None:
         """Restart the attempt to form the cluster, for example because this node heard a coordinator."""
         self.quiet_since, self._written_revision, self._wait_began_at = now, 0, 0.0
-        self.acknowledges_nobody, self.order_serial = False, 0
+        self.withholds_acks, self.order_serial = False, 0
 
-    def note_order(self, serial: int, context: StepContext) -> None:
+    def record_order(self, serial: int, context: StepContext) -> None:
         """Record `serial` as the first order that forbids all acknowledgements."""
-        if self.acknowledges_nobody and self.order_serial == 0:
+        if self.withholds_acks and self.order_serial == 0:
             self.order_serial = serial
-            context.due(context.now)
+            context.schedule(context.now)
 
     def step(self, context: StepContext, boot_id: str, awaited: frozenset[int] = frozenset()) -> None:
         """Take the next step toward forming the cluster, if the rules allow it now.
@@ -90,18 +90,18 @@ class Formation:
             self.reset(now)
             return
         quiet_until = self.quiet_since + context.timings.suspicion_s
-        if now < quiet_until or now < self._left_alone_until:
-            context.due(max(quiet_until, self._left_alone_until))
+        if now < quiet_until or now < self._backoff_until:
+            context.schedule(max(quiet_until, self._backoff_until))
             return
-        self.acknowledges_nobody = True
-        if not context.sentinel_follows(self.order_serial):
+        self.withholds_acks = True
+        if not context.sentinel_confirmed(self.order_serial):
             return
         if coordinator is None:
             self._commit(context, None, "", boot_id, "first forming")
             return
         old = view.members.get(coordinator.record.node)
         if old is None or old.record.state == "down":
-            if self._allowed(context, old=None):
+            if self._forming_condition(context, old=None):
                 self._commit(context, None, "", boot_id, "nobody to wait for")
             return
         attestation = attestation_of(old.record)
@@ -113,11 +113,11 @@ class Formation:
         proof: Proof = attestation.kind if attestation is not None else ""
         if context.has_confirmed_end(peer_of(old.record)):
             proof = "ended"
-        allowed = self._allowed(context, old=old)
+        allowed = self._forming_condition(context, old=old)
         if not proof and not allowed:
             if not self._noted_waiting:
                 self._noted_waiting = True
-                context.note(13, "must wait to be admitted", context.node)
+                context.log_rule(13, "must wait to be admitted", context.node)
             return
         if proof:
             self._commit(context, old, proof, boot_id, "proof")
@@ -144,18 +144,18 @@ class Formation:
         unsettled = self.unsettled
         if unsettled is None or purposes.Form() in context.busy:
             return
-        if context.view.is_past(unsettled.guarded_key, unsettled.guarded_revision):
-            context.note(8, "forming settled by the view", unsettled.peer.node)
+        if context.view.changed_since(unsettled.guarded_key, unsettled.guarded_revision):
+            context.log_rule(8, "forming settled by the view", unsettled.peer.node)
             self.unsettled = None
             return
         known = context.view.members.get(unsettled.peer.node)
         if known is not None and unsettled.guarded_key == keys.member(unsettled.peer.node):
             guards = (Unchanged(unsettled.guarded_key, known.revision),)
             if context.commit(purposes.SettleForming(), guards, (put_member(known.record),)):
-                context.note(8, "consume forming", known.record.node)
+                context.log_rule(8, "consume forming", known.record.node)
 
     @staticmethod
-    def _allowed(context: StepContext, old: Versioned[MemberRecord] | None) -> str:
+    def _forming_condition(context: StepContext, old: Versioned[MemberRecord] | None) -> str:
         """Return the condition that lets this node form the cluster; an empty string if none is met (rule 13).
 
         Each condition ensures that the previous coordinator cannot keep its authority through acknowledgements alone.
@@ -169,7 +169,7 @@ class Formation:
         if set(up) <= ({old.record.node} if old else set()):
             return "only the coordinator is up"
         # Acknowledgements replace the store only if the nodes that are up can block every majority (rule 4).
-        return "" if context.view.votes_block(up) else "too few votes to block"
+        return "" if context.view.blocks_majority(up) else "too few votes to block"
 
     def _suspect_and_wait(self, context: StepContext, old: Versioned[MemberRecord], boot_id: str) -> None:
         if self._suspected != peer_of(old.record):
@@ -177,19 +177,21 @@ class Formation:
         if self._written_revision and old.revision > self._written_revision:
             if old.record.suspicion is None:
                 # The recorded coordinator is alive and reaches the store, so back off.
-                self._left_alone_until = context.now + QUIET_AFTER_CLEARING_WAITS * context.timings.declaration_wait_s
+                self._backoff_until = context.now + BACKOFF_AFTER_CLEARING_WAITS * context.timings.declaration_wait_s
             self._written_revision, self._wait_began_at = 0, 0.0
-            context.due(self._left_alone_until)
+            context.schedule(self._backoff_until)
             return
         if not self._written_revision:
             self._suspect(context, old)
             return
         # Lease times can differ between nodes, so wait for the longest of all that are recorded as up (rule 17).
-        due = self._wait_began_at + max(context.wait_s(known.record) for known in context.view.up().values())
+        due = self._wait_began_at + max(
+            context.declaration_wait_s(known.record) for known in context.view.up().values()
+        )
         if context.now < due:
-            context.due(due)
+            context.schedule(due)
             return
-        self._commit(context, old, "lease_over", boot_id, self._allowed(context, old))
+        self._commit(context, old, "lease_over", boot_id, self._forming_condition(context, old))
 
     def _suspect(self, context: StepContext, old: Versioned[MemberRecord]) -> None:
         """Record that this node suspects the coordinator, or adopt the suspicion that is already recorded."""
@@ -229,7 +231,7 @@ class Formation:
         # new cluster at the same time would both become coordinator.
         named = {context.node, *view.listed} | ({coordinator.record.node} if coordinator is not None else set())
         guards += [Absent(keys.member(node)) for node in sorted(named - view.members.keys())]
-        guards += view.listing(context.node)
+        guards += view.eviction_guards(context.node)
         me = MemberRecord(
             node=context.node,
             state="up",
@@ -243,7 +245,7 @@ class Formation:
             before is not None and before.record.state == "up" and before.record.boot_id == boot_id != ""
         )
         writes: list[Write] = [
-            put_member(with_times(me, context.timings.lease_times)),
+            put_member(with_lease_times(me, context.timings.lease_times)),
             put_coordinator(context.node, view.epoch + 1, machine_kept_running=machine_kept_running),
             Delete(keys.join(context.node)),
         ]
@@ -265,7 +267,7 @@ class Formation:
             writes.append(put_member(down))
         if not context.commit(purposes.Form(), tuple(guards), tuple(writes)):
             return
-        context.note(13, why, context.node)
+        context.log_rule(13, why, context.node)
         if old is not None:
             self.unsettled = Unsettled(
                 "forming", peer_of(old.record), view.epoch, keys.member(old.record.node), old.revision

@@ -17,7 +17,7 @@ from quorate.model.base import MutableState
 from quorate.model.quorum.configuration import QUORUM_VOTER
 
 
-class Duties(MutableState):
+class MembershipTasks(MutableState):
     """This node's operations in progress: suspicions, admissions, cluster formation and coordinator handover."""
 
     suspicions: Suspicions
@@ -26,7 +26,9 @@ class Duties(MutableState):
     handover: Handover
 
 
-def compose(context: StepContext, duties: Duties, *, serial: int, up: bool, leads: bool, leaving: bool) -> Order:
+def compose(
+    context: StepContext, duties: MembershipTasks, *, serial: int, up: bool, leads: bool, leaving: bool
+) -> Order:
     """Return the complete order for the sentinel.
 
     `up` says whether this node is recorded as up, and `leads` whether it is the coordinator.
@@ -45,7 +47,7 @@ def compose(context: StepContext, duties: Duties, *, serial: int, up: bool, lead
     if leads:
         acknowledge = tuple(peer for peer in others if peer not in unacknowledged)
         watched = others
-    elif up or not (duties.formation.acknowledges_nobody or duties.formation.unsettled is not None):
+    elif up or not (duties.formation.withholds_acks or duties.formation.unsettled is not None):
         acknowledge = tuple(peer for peer in others if peer.node == coordinator and peer not in unacknowledged)
         watched = tuple(peer for peer in others if peer.node == coordinator)
     # A view that lags behind the coordinator record may lack a node that is up, whose acknowledgement is needed.
@@ -55,7 +57,7 @@ def compose(context: StepContext, duties: Duties, *, serial: int, up: bool, lead
         unsettled = (*unsettled, duties.formation.unsettled)
     counted = tuple(peer for peer in duties.admissions.counted() if peer not in others)
     required = (*others, *counted) if leads else ()
-    block = complete and view.shuts_store_out({context.node, *(p.node for p in others)})
+    block = complete and view.is_needed_for_quorum({context.node, *(p.node for p in others)})
     return Order(
         serial=serial,
         incarnation=context.incarnation,

@@ -17,13 +17,13 @@ class Resign(LocalValue):
     to: int
 
 
-class OrderOut(LocalValue):
+class Expel(LocalValue):
     """Remedy: the nodes outside the largest fully connected set must stop their resources and leave."""
 
     nodes: tuple[int, ...]
 
 
-Remedy = Resign | OrderOut
+Remedy = Resign | Expel
 
 
 def mutual_pairs(rows: Mapping[int, frozenset[int]]) -> dict[int, frozenset[int]]:
@@ -73,7 +73,7 @@ def _largest_in_part(nodes: set[int], pairs: Mapping[int, frozenset[int]], coord
     return frozenset(-node for node in best[2])
 
 
-def remedy(
+def choose_remedy(
     coordinator: int, up: frozenset[int], rows: Mapping[int, frozenset[int]], written: Mapping[int, frozenset[int]]
 ) -> Remedy | None:
     """Decide what the coordinator does if it and some nodes that are up do not hear each other.
@@ -102,7 +102,7 @@ def remedy(
     kept = largest_connected(up, pairs, coordinator)
     if coordinator not in kept:
         return Resign(min(kept))
-    return OrderOut(tuple(sorted(up - kept)))
+    return Expel(tuple(sorted(up - kept)))
 
 
 def _connected(coordinator: int, pairs: Mapping[int, frozenset[int]]) -> frozenset[int]:

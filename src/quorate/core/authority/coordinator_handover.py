@@ -1,6 +1,6 @@
 """Hand the coordinator role to another node, after a partial partition or after the role was released.
 
-This module neither suspects nodes nor declares them down. `resolve_cuts` returns the nodes that must be ordered to
+This module neither suspects nodes nor declares them down. `resolve_partitions` returns the nodes that must be ordered to
 leave the cluster.
 """
 
@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.authority.connectivity import OrderOut, Remedy, Resign, remedy
+from quorate.core.authority.connectivity import Expel, Remedy, Resign, choose_remedy
 from quorate.core.authority.messages import Peer
 from quorate.core.authority.step_context import StepContext, put_coordinator
 from quorate.model import keys
 from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.records import Unchanged
 
-LASTING_SUSPICIONS = 2
+PARTITION_AFTER_SUSPICIONS = 2
 """A path counts as partitioned after it has worked in only one direction for this many suspicion times.
 
 The same holds if a node cleared a suspicion and stays silent for this long. A shorter time is not enough: in
@@ -36,7 +36,7 @@ class Handover:
         """For each node that this node hears: the number of peers with which it exchanges heartbeats."""
         self._healing_until = 0.0
 
-    def resolve_cuts(self, context: StepContext, cut_off: frozenset[Peer]) -> tuple[int, ...]:
+    def resolve_partitions(self, context: StepContext, cut_off: frozenset[Peer]) -> tuple[int, ...]:
         """Resolve a partition that separates only some pairs of nodes (design §4, after rule 14).
 
         Otherwise suspicions would be written and cleared without end. Resign in favor of a better connected node, or
@@ -50,17 +50,17 @@ class Handover:
         lasting = {
             n
             for n, at in self._asymmetric_since.items()
-            if context.now - at >= LASTING_SUSPICIONS * context.suspicion_s(n)
+            if context.now - at >= PARTITION_AFTER_SUSPICIONS * context.suspicion_s(n)
         }
         if self._is_healing(context, up) or not (lasting or any(peer.node in up for peer in cut_off)):
             return ()
         match self._remedy(context, up):
             case Resign(to=to):
-                context.note(12, "resign to a better connected node", to)
+                context.log_rule(12, "resign to a better connected node", to)
                 self.resigned_epoch, self._successor = context.view.epoch, to
-                context.due(context.now)
+                context.schedule(context.now)
                 return ()
-            case OrderOut(nodes=nodes):
+            case Expel(nodes=nodes):
                 return nodes
             case None:
                 return ()
@@ -76,7 +76,7 @@ class Handover:
             self._healing_until = context.now + max(map(context.suspicion_s, up - {context.node}))
         if context.now >= self._healing_until:
             return False
-        context.due(self._healing_until)
+        context.schedule(self._healing_until)
         return True
 
     def _remedy(self, context: StepContext, up: frozenset[int]) -> Remedy | None:
@@ -88,7 +88,7 @@ class Handover:
         # A suspected node may be dead, so what it wrote may be stale. The coordinator does not resign in its favor
         # before it has cleared the suspicion.
         written |= {n: frozenset() for n, known in context.view.up().items() if known.record.suspicion is not None}
-        return remedy(node, up, rows, written)
+        return choose_remedy(node, up, rows, written)
 
     def take_over(self, context: StepContext, known: Versioned[CoordinatorRecord], why: str) -> None:
         """Take over the coordinator role with the next epoch (rule 12).
@@ -105,11 +105,11 @@ class Handover:
         noticed = self._noticed.setdefault(epoch, context.now)
         due = noticed + self._rank(context, known.record) * 2 * context.timings.heartbeat_s
         if context.now < due:
-            context.due(due)
+            context.schedule(due)
             return
         guards = (Unchanged(keys.COORDINATOR, known.revision), *context.own_guard())
         if context.commit(purposes.TakeOver(), guards, (put_coordinator(node, epoch + 1),)):
-            context.note(12, why, known.record.node)
+            context.log_rule(12, why, known.record.node)
 
     @staticmethod
     def _hand_over(
@@ -122,7 +122,7 @@ class Handover:
         node = successor.record.node
         guards = (Unchanged(keys.COORDINATOR, known.revision), Unchanged(keys.member(node), successor.revision))
         if context.commit(purposes.TakeOver(), guards, (put_coordinator(node, known.record.epoch + 1),)):
-            context.note(12, "hand the role over", node)
+            context.log_rule(12, "hand the role over", node)
 
     def _rank(self, context: StepContext, released: CoordinatorRecord) -> int:
         """Return how many other nodes should try to take over the coordinator role before this node does."""

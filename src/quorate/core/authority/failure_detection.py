@@ -29,7 +29,7 @@ from quorate.model.base import MutableState, replace
 from quorate.model.membership import MemberRecord, Proof, SuspicionRecord
 from quorate.model.records import Committed, Guard, Put, Unchanged
 
-QUIET_AFTER_CLEARING_WAITS = 1.0
+BACKOFF_AFTER_CLEARING_WAITS = 1.0
 """How long a silent peer is not suspected again after it cleared a suspicion, in declaration waits (rule 7).
 
 During this time, `connectivity` decides what to do about the peer. Afterwards it is suspected again, because it may
@@ -40,7 +40,7 @@ FIRST_CANDIDATES = 2
 """The number of nodes that act immediately against a silent coordinator. One would do, but it may be faulty too."""
 
 
-def turn_s(context: StepContext, coordinator: int) -> float:
+def stagger_delay_s(context: StepContext, coordinator: int) -> float:
     """Return how long this node leaves the writes about a silent coordinator to other nodes (decision 0269).
 
     Only one of these writes can succeed, and each adds load when the store can least afford it.
@@ -72,7 +72,7 @@ class Suspicion(MutableState):
     """Revision of another node's suspicion that this node uses as its own; 0 if this node records a new suspicion."""
     declaration_sent: bool = False
     """True if this node sent a transaction that declares the peer down and does not know its outcome yet."""
-    noted_limit: bool = False
+    limit_logged: bool = False
     unsettled: Unsettled | None = None
 
 
@@ -99,9 +99,9 @@ class Suspicions:
         """Return the peers that cleared a suspicion through the store and are still silent.
 
         A peer is returned from `suspicions` suspicion times after it cleared the suspicion, until
-        `QUIET_AFTER_CLEARING_WAITS` declaration waits have passed.
+        `BACKOFF_AFTER_CLEARING_WAITS` declaration waits have passed.
         """
-        limit = QUIET_AFTER_CLEARING_WAITS * context.timings.declaration_wait_s
+        limit = BACKOFF_AFTER_CLEARING_WAITS * context.timings.declaration_wait_s
         return frozenset(
             peer
             for peer, at in self.cleared_at.items()
@@ -122,7 +122,7 @@ class Suspicions:
         """
         for peer, suspicion in list(self.by_peer.items()):
             if suspicion.unsettled is not None and suspicion.unsettled.epoch < epoch:
-                context.note(8, "settled by a later epoch", peer.node)
+                context.log_rule(8, "settled by a later epoch", peer.node)
             if suspicion.unsettled is None or suspicion.unsettled.epoch < epoch:
                 del self.by_peer[peer]
         self.cleared_at.clear()
@@ -132,7 +132,7 @@ class Suspicions:
         suspicion = self.by_peer.get(peer)
         if suspicion is None:
             quicker = context.suspicion_s(peer.node) < context.timings.suspicion_s
-            context.note(5, "suspect at a quicker pace" if quicker else "suspect", peer.node)
+            context.log_rule(5, "suspect at a quicker pace" if quicker else "suspect", peer.node)
             heard = context.heard(peer)
             silent = not must_leave and (heard is None or heard.silent)
             last_at = context.now - context.suspicion_s(peer.node) if heard is None else heard.at
@@ -140,7 +140,7 @@ class Suspicions:
         elif must_leave:
             suspicion.must_leave = True
 
-    def forget_heard(self, context: StepContext, silent: frozenset[Peer]) -> None:
+    def drop_obsolete(self, context: StepContext, silent: frozenset[Peer]) -> None:
         """Drop the suspicions about peers that were heard again, are recorded as down, or have a new incarnation.
 
         A peer stays suspected if the transaction that declares it down was already sent. That transaction may still
@@ -152,7 +152,7 @@ class Suspicions:
         for peer, suspicion in list(self.by_peer.items()):
             known = context.view.members.get(peer.node)
             if suspicion.unsettled is not None and self._settled_by_view(suspicion.unsettled, context):
-                context.note(8, "settled by the view", peer.node)
+                context.log_rule(8, "settled by the view", peer.node)
                 suspicion.unsettled = None
                 suspicion.declaration_sent = False
             if known is None or known.record.state == "down" or peer_of(known.record) != peer:
@@ -161,19 +161,19 @@ class Suspicions:
                 continue
             back = peer not in silent and not suspicion.must_leave and not context.has_confirmed_end(peer)
             if back and not suspicion.declaration_sent:
-                context.note(6, "heard again", peer.node)
+                context.log_rule(6, "heard again", peer.node)
                 del self.by_peer[peer]
 
     @staticmethod
     def _settled_by_view(unsettled: Unsettled, context: StepContext) -> bool:
-        return context.view.is_past(unsettled.guarded_key, unsettled.guarded_revision)
+        return context.view.changed_since(unsettled.guarded_key, unsettled.guarded_revision)
 
-    def note_order(self, serial: int, context: StepContext) -> None:
+    def record_order(self, serial: int, context: StepContext) -> None:
         """Record `serial` as the first order that forbids acknowledging the new suspects."""
         for suspicion in self.by_peer.values():
             if suspicion.order_serial == 0:
                 suspicion.order_serial = serial
-                context.due(context.now)
+                context.schedule(context.now)
 
     def advance(self, context: StepContext, silent: frozenset[Peer], *, takeover: bool) -> None:
         """Take the next step of every suspicion.
@@ -193,7 +193,7 @@ class Suspicions:
         peer = suspicion.peer
         # Write nothing until the sentinel confirms that it has stopped acknowledging the peer. A later acknowledgement
         # would give the peer a lease that outlasts the wait (rule 5).
-        if not context.sentinel_follows(suspicion.order_serial):
+        if not context.sentinel_confirmed(suspicion.order_serial):
             return
         attestation = attestation_of(known.record)
         confirmed = attestation is not None and attestation.kind == "confirmed"
@@ -201,39 +201,39 @@ class Suspicions:
         # No wait is needed: the peer's sentinel confirms that nothing runs, and never renews this incarnation (rule
         # 10).
         if context.has_confirmed_end(peer) and not suspended:
-            context.note(10, "ended", peer.node)
+            context.log_rule(10, "ended", peer.node)
             self._declare_down(suspicion, known, context, "ended", takeover=takeover)
             return
         if attestation is not None and not suspended:
             # A fence device or an operator says that the node is off, so no wait is needed (rule 10). The record with
             # this attestation guards the declaration, which fails if the node is alive and clears the suspicion first.
-            context.note(10, attestation.kind, peer.node)
+            context.log_rule(10, attestation.kind, peer.node)
             self._declare_down(suspicion, known, context, attestation.kind, takeover=takeover)
             return
         if suspicion.written_revision and known.revision > suspicion.written_revision:
             if known.record.suspicion is None:
-                context.note(3, "suspicion cleared by the node", peer.node)
+                context.log_rule(3, "suspicion cleared by the node", peer.node)
                 self.cleared_at[peer] = context.now
                 if not suspicion.must_leave:
                     del self.by_peer[peer]
                     return
             suspicion.written_revision, suspicion.wait_began_at = 0, 0.0
         if not suspicion.written_revision:
-            turn_at = suspicion.began_at + (turn_s(context, peer.node) if takeover else 0.0)
+            turn_at = suspicion.began_at + (stagger_delay_s(context, peer.node) if takeover else 0.0)
             if context.now < turn_at:
-                context.due(turn_at)
+                context.schedule(turn_at)
             else:
                 self._record(suspicion, known, context)
             return
         # The peer requested its last renewal before the wait began. So after (L + G)(1 + ρ)/(1 − ρ), its lease has
         # expired and its resources are stopped or frozen, even with the worst clock drift (rule 7).
-        due = suspicion.wait_began_at + context.wait_s(known.record)
+        due = suspicion.wait_began_at + context.declaration_wait_s(known.record)
         if context.now < due:
-            context.due(due)
+            context.schedule(due)
             return
         if suspended:
             return
-        context.note(7, "takeover" if takeover else "declaration", peer.node)
+        context.log_rule(7, "takeover" if takeover else "declaration", peer.node)
         self._declare_down(suspicion, known, context, "lease_over", takeover=takeover)
 
     def _limit_reached(self, suspicion: Suspicion, context: StepContext) -> bool:
@@ -248,9 +248,9 @@ class Suspicions:
         under_way = sum(1 for one in self.by_peer.values() if one.unsettled is not None and one is not suspicion)
         if left > under_way:
             return False
-        if not suspicion.noted_limit:
-            context.note(7, "failover suspended", suspicion.peer.node)
-        suspicion.noted_limit = True
+        if not suspicion.limit_logged:
+            context.log_rule(7, "failover suspended", suspicion.peer.node)
+        suspicion.limit_logged = True
         return True
 
     def _record(self, suspicion: Suspicion, known: Versioned[MemberRecord], context: StepContext) -> None:
@@ -264,7 +264,7 @@ class Suspicions:
         if adoptable:
             if context.commit(purposes.Suspect(peer.node), guards, ()):
                 suspicion.adopting = known.revision
-                context.note(5, "adopt suspicion", peer.node)
+                context.log_rule(5, "adopt suspicion", peer.node)
             return
         self._written_count += 1
         suspected = replace(
@@ -282,7 +282,7 @@ class Suspicions:
         )
         if context.commit(purposes.Suspect(peer.node), guards, (put_member(suspected),)):
             suspicion.adopting = 0
-            context.note(5, "order to leave" if suspicion.must_leave else "record suspicion", peer.node)
+            context.log_rule(5, "order to leave" if suspicion.must_leave else "record suspicion", peer.node)
 
     def _declare_down(
         self,
@@ -351,8 +351,8 @@ class Suspicions:
         if known.revision < unsettled.guarded_revision:
             return  # our view is older than the record on which the transaction was based
         lost = suspicion.peer in silent or context.has_confirmed_end(suspicion.peer) or suspicion.must_leave
-        if lost and context.sentinel_follows(suspicion.order_serial):
-            context.note(8, "repeat declaration", suspicion.peer.node)
+        if lost and context.sentinel_confirmed(suspicion.order_serial):
+            context.log_rule(8, "repeat declaration", suspicion.peer.node)
             proof: Proof = "lease_over"
             attestation = attestation_of(known.record)
             if context.has_confirmed_end(suspicion.peer):
@@ -362,7 +362,7 @@ class Suspicions:
             if suspicion.wait_began_at or proof != "lease_over":
                 self._declare_down(suspicion, known, context, proof, takeover=takeover)
                 return
-        context.note(8, "consume declaration", suspicion.peer.node)
+        context.log_rule(8, "consume declaration", suspicion.peer.node)
         record = known.record
         if not lost:  # keep the suspicion of a lost node, or others would believe that it is alive
             record = replace(record, suspicion=None)
@@ -385,7 +385,7 @@ class Suspicions:
                 case Responded(result=Committed() as result):
                     if isinstance(purpose, purposes.Suspect):
                         if result.succeeded:
-                            self._recorded(suspicion, result, now)
+                            self._start_wait(suspicion, result, now)
                     else:
                         # The transaction committed, or its guard failed and can never hold again. Either way, the
                         # outcome is known.
@@ -395,7 +395,7 @@ class Suspicions:
                     pass  # even if this transaction did not commit, an earlier one still may
 
     @staticmethod
-    def _recorded(suspicion: Suspicion, result: Committed, now: float) -> None:
+    def _start_wait(suspicion: Suspicion, result: Committed, now: float) -> None:
         """Start the wait before the peer is declared down, now that the store has confirmed the suspicion.
 
         An earlier start is unsafe: until the suspicion is recorded, the peer can renew its lease by reading its record

@@ -35,7 +35,7 @@ def on_older_timeline(epoch: int, heard: Iterable[Heard]) -> list[Heard]:
     return [one for one in heard if one.epoch and not one.silent and timeline_of(one.epoch) < timeline_of(epoch)]
 
 
-def is_abandoned(epoch: int, heard: Iterable[Heard]) -> bool:
+def is_superseded(epoch: int, heard: Iterable[Heard]) -> bool:
     """Return True if a cache with this epoch comes from a store that a forced quorum has superseded.
 
     Both stores use the same revisions for different changes, so no watch can bring such a cache up to date. An empty

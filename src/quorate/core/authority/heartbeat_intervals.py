@@ -13,10 +13,10 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Final, Literal
 
-from quorate.core.authority.timings import PROFILES, Pace, Timings, in_force
+from quorate.core.authority.timings import PROFILES, HeartbeatTiming, Timings, effective_timings
 
-Reach = Literal["same_subnet", "cross_subnet", "cross_site"]
-REACHES: Final[tuple[Reach, ...]] = ("same_subnet", "cross_subnet", "cross_site")
+Locality = Literal["same_subnet", "cross_subnet", "cross_site"]
+LOCALITIES: Final[tuple[Locality, ...]] = ("same_subnet", "cross_subnet", "cross_site")
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,22 +24,22 @@ class HeartbeatSettings:
     """A cluster's heartbeat settings for each kind of connection between nodes; 0 means not set."""
 
     profile: str = "default"
-    delays_ms: Mapping[Reach, int] = field(default_factory=dict)
-    thresholds: Mapping[Reach, int] = field(default_factory=dict)
+    delays_ms: Mapping[Locality, int] = field(default_factory=dict)
+    thresholds: Mapping[Locality, int] = field(default_factory=dict)
     lease_ms: int = 0
     settled_profile: str = ""
     """The previous profile, while the change to `profile` is in progress."""
 
-    def timings(self, reach: Reach = "same_subnet") -> Timings:
-        """Return the heartbeat timings between two nodes whose kind of connection is `reach`.
+    def timings(self, locality: Locality = "same_subnet") -> Timings:
+        """Return the heartbeat timings between two nodes whose kind of connection is `locality`.
 
         An unset cross-subnet or cross-site value falls back to the same-subnet value, and then to the profile.
         """
-        delay_ms = self.delays_ms.get(reach, 0) or self.delays_ms.get("same_subnet", 0)
-        threshold = self.thresholds.get(reach, 0) or self.thresholds.get("same_subnet", 0)
-        wanted = in_force(self.profile, delay_ms, threshold, self.lease_ms)
+        delay_ms = self.delays_ms.get(locality, 0) or self.delays_ms.get("same_subnet", 0)
+        threshold = self.thresholds.get(locality, 0) or self.thresholds.get("same_subnet", 0)
+        wanted = effective_timings(self.profile, delay_ms, threshold, self.lease_ms)
         previous = PROFILES.get(self.settled_profile) if self.settled_profile != self.profile else None
-        return wanted if previous is None else wanted.safe_beside(previous)
+        return wanted if previous is None else wanted.compatible_with(previous)
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,31 +51,31 @@ class NodeLocation:
 
 
 @dataclass(frozen=True, slots=True)
-class Paces:
+class PeerTimings:
     """The heartbeat interval and suspicion time between one node and each peer.
 
     `base` applies to peers that are not in `by_node`.
     """
 
-    base: Pace
-    by_node: Mapping[int, Pace] = field(default_factory=dict)
+    base: HeartbeatTiming
+    by_node: Mapping[int, HeartbeatTiming] = field(default_factory=dict)
 
-    def of(self, node: int) -> Pace:
+    def of(self, node: int) -> HeartbeatTiming:
         """Return the heartbeat interval and the suspicion time between this node and the peer `node`."""
         return self.by_node.get(node, self.base)
 
     @property
-    def quickest_s(self) -> float:
+    def min_interval_s(self) -> float:
         """The shortest heartbeat interval between this node and any peer."""
         return min(pace.heartbeat_s for pace in (self.base, *self.by_node.values()))
 
     @property
-    def slowest(self) -> Pace:
+    def slowest(self) -> HeartbeatTiming:
         """The longest heartbeat interval and suspicion time, for a wait that must be long enough for every peer."""
-        return self.base.calmest(*self.by_node.values())
+        return self.base.slowest(*self.by_node.values())
 
 
-def reach_of(one: NodeLocation, other: NodeLocation) -> Reach:
+def locality_of(one: NodeLocation, other: NodeLocation) -> Locality:
     """Return the kind of connection between two nodes. Site and network names are case-insensitive."""
     if one.site.casefold() != other.site.casefold():
         return "cross_site"
@@ -83,31 +83,32 @@ def reach_of(one: NodeLocation, other: NodeLocation) -> Reach:
     return "same_subnet" if shared else "cross_subnet"
 
 
-def paces_of(settings: HeartbeatSettings, node: int, locations: Mapping[int, NodeLocation]) -> Paces:
+def peer_timings_of(settings: HeartbeatSettings, node: int, locations: Mapping[int, NodeLocation]) -> PeerTimings:
     """Return the heartbeat intervals and suspicion times between `node` and all other nodes.
 
     If the location of `node` is not known yet, `node` uses the values of one subnet for every peer.
     """
     own = locations.get(node)
-    made = {reach: settings.timings(reach).pace for reach in REACHES}
+    made = {locality: settings.timings(locality).pace for locality in LOCALITIES}
     if own is None:
-        return Paces(made["same_subnet"])
-    by_node = {number: made[reach_of(own, location)] for number, location in locations.items() if number != node}
-    return Paces(made["same_subnet"], by_node)
+        return PeerTimings(made["same_subnet"])
+    by_node = {number: made[locality_of(own, location)] for number, location in locations.items() if number != node}
+    return PeerTimings(made["same_subnet"], by_node)
 
 
-def between(previous: Paces, wanted: Paces) -> Paces:
+def transition_timings(previous: PeerTimings, wanted: PeerTimings) -> PeerTimings:
     """Return the shorter heartbeat interval and the longer suspicion time for each pair of nodes.
 
     The nodes use these values while a change propagates, so that none suspects a peer that still uses the other values.
     """
     nodes = previous.by_node.keys() | wanted.by_node.keys()
-    return Paces(
-        previous.base.mildest(wanted.base), {node: previous.of(node).mildest(wanted.of(node)) for node in nodes}
+    return PeerTimings(
+        previous.base.max_tolerant(wanted.base),
+        {node: previous.of(node).max_tolerant(wanted.of(node)) for node in nodes},
     )
 
 
-def routed(own: Mapping[str, str], peer: Mapping[str, str]) -> dict[str, str]:
+def routed_peer_addresses(own: Mapping[str, str], peer: Mapping[str, str]) -> dict[str, str]:
     """Return, for each network of this node, the address of a peer that shares no network with this node.
 
     The result is empty if the two nodes share a network. The networks of both nodes are sorted and paired, so both
@@ -119,7 +120,7 @@ def routed(own: Mapping[str, str], peer: Mapping[str, str]) -> dict[str, str]:
     return {network: peer[other] for network, other in zip(sorted(own), sorted(peer), strict=False)}
 
 
-def settings_of_mapping(cluster: Mapping[str, object]) -> HeartbeatSettings:
+def parse_heartbeat_settings(cluster: Mapping[str, object]) -> HeartbeatSettings:
     """Return the heartbeat settings from the cluster's record in the file that a starting sentinel reads."""
 
     def number(name: str) -> int:
@@ -129,8 +130,8 @@ def settings_of_mapping(cluster: Mapping[str, object]) -> HeartbeatSettings:
     profile = str(cluster.get("profile", "default"))
     return HeartbeatSettings(
         profile if profile in PROFILES else "default",
-        {reach: number(f"{reach}_delay_ms") for reach in REACHES},
-        {reach: number(f"{reach}_threshold") for reach in REACHES},
+        {locality: number(f"{locality}_delay_ms") for locality in LOCALITIES},
+        {reach: number(f"{reach}_threshold") for reach in LOCALITIES},
         number("lease_ms"),
         str(cluster.get("settled_profile", "")),
     )

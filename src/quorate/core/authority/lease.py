@@ -19,7 +19,7 @@ from enum import Enum
 from typing import Final
 
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Order, Peer, Renewal
-from quorate.core.authority.suspension import Limits, Suspension
+from quorate.core.authority.suspension import SuspendLimitsByGroup, Suspension
 from quorate.core.authority.timings import ENDING_FRACTION, FREEZING_FRACTION, LeaseTimes, Timings
 
 EXPIRED: Final = "the lease expired"
@@ -34,7 +34,7 @@ class StopAll:
 
 
 @dataclass(frozen=True, slots=True)
-class LeaseMoved:
+class LeaseExtended:
     """Effect: resources may run until `until` (boot time).
 
     The caller writes this expiry time to the lease page, the address guard and the watchdog.
@@ -48,7 +48,7 @@ class LeaseMoved:
 
 @dataclass(frozen=True, slots=True)
 class Suspend:
-    """Effect: freeze these groups, stop all other resources, then call `settled`.
+    """Effect: freeze these groups, stop all other resources, then call `confirm_frozen`.
 
     Frozen resource hosts cannot stop anything. So the kernel must kill the caller if it has not issued all commands by
     the time `by`. If the hosts are frozen after `freeze_by`, they may have begun to stop their resources. The caller
@@ -61,8 +61,8 @@ class Suspend:
 
 
 @dataclass(frozen=True, slots=True)
-class KeepOnly:
-    """Effect: kill all frozen groups except these, without thawing them, then call `settled`."""
+class KillFrozenExcept:
+    """Effect: kill all frozen groups except these, without thawing them, then call `confirm_frozen`."""
 
     groups: frozenset[str]
 
@@ -81,7 +81,7 @@ class DaemonHung:
     age_s: float
 
 
-Effect = StopAll | LeaseMoved | Suspend | KeepOnly | Resume | DaemonHung
+Effect = StopAll | LeaseExtended | Suspend | KillFrozenExcept | Resume | DaemonHung
 
 
 class Phase(Enum):
@@ -134,7 +134,7 @@ class Lease:
         revoked."""
         self.ending_s = timings.ending_s
         """The time G that belongs to `lease_until`."""
-        self.limits: Limits | None = None
+        self.limits: SuspendLimitsByGroup | None = None
         """How long each group may stay suspended. None if all resources must stop when the lease expires."""
         self.suspension: Suspension | None = None
         self.lapsed_at = 0.0
@@ -194,18 +194,18 @@ class Lease:
         """True if no message can grant or renew a lease of the current incarnation (rule 10)."""
         return self.phase in REVOKED
 
-    def valid(self, now: float) -> bool:
+    def is_valid(self, now: float) -> bool:
         """Return True if the lease is granted and unexpired at `now`, so that resources may run (rule 1)."""
         return now < self.lease_until and self.phase is Phase.GRANTED
 
-    def safe(self, now: float) -> bool:
+    def is_safe(self, now: float) -> bool:
         """Return True if nothing runs without a lease: the lease is valid, or no resource can run."""
-        return self.valid(now) or self.phase not in MAY_RUN or self.phase is Phase.SUSPENDED
+        return self.is_valid(now) or self.phase not in MAY_RUN or self.phase is Phase.SUSPENDED
 
-    def goes_on(self, now: float) -> bool:
+    def is_valid_or_suspended(self, now: float) -> bool:
         """Return True if the lease is valid, or if the resource hosts are (about to be) frozen until it is renewed."""
         about_to_freeze = self.phase is Phase.GRANTED and self.limits is not None and now < self._freeze_by
-        return self.valid(now) or about_to_freeze or self.suspension is not None
+        return self.is_valid(now) or about_to_freeze or self.suspension is not None
 
     @property
     def _freeze_by(self) -> float:
@@ -281,7 +281,7 @@ class Lease:
             ending_s=self.ending_s,
         )
 
-    def resume(self, state: LeaseState) -> None:
+    def restore(self, state: LeaseState) -> None:
         """Restore the state from before the sentinel re-executed itself. No expiry time is extended."""
         self.order, self.lease_until, self.ending_s = state.order, state.lease_until, state.ending_s
         self.ended, self.released_epoch = state.ended, state.released_epoch
@@ -290,12 +290,12 @@ class Lease:
 
     # ---------------------------------------------------------------- events
 
-    def follow(self, order: Order, now: float) -> tuple[Effect, ...]:
+    def apply_order(self, order: Order, now: float) -> tuple[Effect, ...]:
         """Apply an order of the daemon. A new incarnation begins only after the previous one has ended.
 
         Other nodes take a new incarnation as proof that nothing of the previous one runs.
         """
-        self.progress(now)
+        self.record_progress(now)
         previous = self.order.incarnation
         if order.incarnation == "" and previous != "":
             return ()  # a daemon that does not know this node's incarnation yet cannot give orders about it
@@ -322,7 +322,7 @@ class Lease:
 
     def renew(self, renewal: Renewal, now: float) -> tuple[Effect, ...]:
         """Renew the lease, because the store has confirmed this node's member record (rules 3 and 4)."""
-        self.progress(now)
+        self.record_progress(now)
         if self.revoked or renewal.incarnation != self.order.incarnation or not self.order.up:
             return ()
         until = renewal.since + self.times.lease_s
@@ -357,7 +357,7 @@ class Lease:
             unsettled=(),
         )
 
-    def progress(self, now: float) -> None:
+    def record_progress(self, now: float) -> None:
         """Record that the daemon has made progress."""
         self._progress_at, self._hung = now, False
 
@@ -393,7 +393,7 @@ class Lease:
             return None
         return Acknowledgement(heartbeat.sender, Peer(self.node, self.order.incarnation), heartbeat.epoch, sent_at)
 
-    def acknowledged(self, ack: Acknowledgement, now: float) -> tuple[Effect, ...]:
+    def handle_acknowledgement(self, ack: Acknowledgement, now: float) -> tuple[Effect, ...]:
         """Renew the lease, because a peer acknowledged one of our heartbeats.
 
         The lease counts from when the heartbeat was sent, so a delayed acknowledgement gains no time (rules 1 and 2).
@@ -425,9 +425,9 @@ class Lease:
         if self._ending == incarnation:
             self._ending = ""
         following, self._next_order = self._next_order, None
-        return self.follow(following, now) if following is not None else ()
+        return self.apply_order(following, now) if following is not None else ()
 
-    def settled(self, frozen: frozenset[str], now: float) -> tuple[Effect, ...]:
+    def confirm_frozen(self, frozen: frozenset[str], now: float) -> tuple[Effect, ...]:
         """Record that the groups in `frozen` are confirmed frozen, and that all other resources have stopped."""
         if self.suspension is None:
             return ()
@@ -475,7 +475,7 @@ class Lease:
         if resumes and not self._may_resume(until, now):
             return ()
         self.lease_until, self.ending_s, self.suspension = until, self.times.ending_s, None
-        moved = LeaseMoved(self.order.incarnation, until, self.ending_s)
+        moved = LeaseExtended(self.order.incarnation, until, self.ending_s)
         return (moved, Resume(until)) if resumes else (moved,)
 
     def _may_resume(self, until: float, now: float) -> bool:
@@ -498,14 +498,14 @@ class Lease:
         """Kill the groups that have reached their suspend limit, and end the incarnation if none is left."""
         if suspension.settle_by is not None and now >= suspension.settle_by:
             return self._revoke("something was neither frozen nor killed in time", now)
-        kept = suspension.keeping(self.limits or {}, now)
+        kept = suspension.groups_within_limit(self.limits or {}, now)
         reduced = suspension.reduced_to(kept, now)
         if reduced.is_over(now):
             return self._revoke("no group may stay suspended any longer", now)
         if kept == suspension.groups:
             return ()
         self.suspension = reduced
-        return (KeepOnly(kept),)
+        return (KillFrozenExcept(kept),)
 
     def _revoke(self, reason: str, now: float) -> tuple[Effect, ...]:
         self._ending, self.suspension = self.order.incarnation, None

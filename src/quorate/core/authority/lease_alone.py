@@ -12,17 +12,17 @@ from quorate.core.authority.authority_view import AuthorityView
 from quorate.core.authority.step_context import StepContext
 from quorate.core.authority.timings import LeaseTimes
 
-ALONE_LEASE_S: Final = 5.0
+SINGLE_NODE_LEASE_S: Final = 5.0
 """The minimum lease of a node that is alone. On a busy machine, a restart of etcd has taken 3.8 s."""
 
 
 def depends_on_store(view: AuthorityView) -> bool:
     """Return True if acknowledgements (rule 4) cannot keep the leases alive while etcd restarts."""
     up = view.up()
-    return len(up) == 1 or not view.shuts_store_out(up)
+    return len(up) == 1 or not view.is_needed_for_quorum(up)
 
 
-class LeaseAlone:
+class SingleNodeLease:
     """Chooses the lease times that a node should record while it is up."""
 
     def __init__(self) -> None:
@@ -33,7 +33,7 @@ class LeaseAlone:
     def wanted(self, context: StepContext, usual: LeaseTimes) -> LeaseTimes:
         """Return the `usual` times, or a longer lease if only the store can renew it."""
         if self._stays_alone(context) or (self.members_restart and depends_on_store(context.view)):
-            return usual.longest(LeaseTimes(ALONE_LEASE_S, usual.ending_s))
+            return usual.longest(LeaseTimes(SINGLE_NODE_LEASE_S, usual.ending_s))
         return usual
 
     def _stays_alone(self, context: StepContext) -> bool:
@@ -46,6 +46,6 @@ class LeaseAlone:
             return False
         if self._alone_since is None:
             self._alone_since = context.now
-        is_long = context.timings.lease_s >= ALONE_LEASE_S
-        has_waited = context.now >= self._alone_since + ALONE_LEASE_S
+        is_long = context.timings.lease_s >= SINGLE_NODE_LEASE_S
+        has_waited = context.now >= self._alone_since + SINGLE_NODE_LEASE_S
         return is_long or has_waited or all(one.silent for one in context.report.heard)

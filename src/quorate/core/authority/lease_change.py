@@ -15,9 +15,9 @@ from quorate.core.authority.step_context import (
     Request,
     Responded,
     StepContext,
+    lease_times_of,
     put_member,
-    times_of,
-    with_times,
+    with_lease_times,
 )
 from quorate.core.authority.timings import LeaseTimes
 from quorate.model import keys
@@ -38,12 +38,12 @@ class LeaseChange:
     def step(self, context: StepContext, wanted: LeaseTimes, last_order: Order) -> None:
         """Take the next step toward the `wanted` times. This node must be recorded as up."""
         me = context.view.members[context.node]
-        recorded = times_of(me.record, self.in_use)
+        recorded = lease_times_of(me.record, self.in_use)
         if self.in_use.covers(wanted):
             self.in_use = wanted
         if last_order.lease_times != self.in_use:
             self._followed_at = None
-        elif self._followed_at is None and context.sentinel_follows(last_order.serial):
+        elif self._followed_at is None and context.sentinel_confirmed(last_order.serial):
             self._followed_at = context.now
         if me.record.suspicion is not None:
             return
@@ -55,20 +55,20 @@ class LeaseChange:
     def _lengthen(self, context: StepContext, times: LeaseTimes) -> None:
         """Record longer times. Write even if the record has them, because a write of shorter ones may still commit."""
         if self._record(context, times):
-            context.note(17, "record a longer lease", context.node)
+            context.log_rule(17, "record a longer lease", context.node)
 
     def _shorten(self, context: StepContext, expired_at: float) -> None:
         """Record the times in use as soon as all longer leases have expired."""
         if context.now < expired_at:
-            context.due(expired_at)
+            context.schedule(expired_at)
         elif self._record(context, self.in_use):
-            context.note(17, "record a shorter lease", context.node)
+            context.log_rule(17, "record a shorter lease", context.node)
 
     @staticmethod
     def _record(context: StepContext, times: LeaseTimes) -> bool:
         me = context.view.members[context.node]
         guards = (Unchanged(keys.member(context.node), me.revision),)
-        return context.commit(purposes.RecordLeaseTimes(), guards, (put_member(with_times(me.record, times)),))
+        return context.commit(purposes.RecordLeaseTimes(), guards, (put_member(with_lease_times(me.record, times)),))
 
     def handle_outcome(self, request: Request, outcome: Outcome, incarnation: str) -> None:
         """Use the times that the store has confirmed. No earlier write of this node can commit any more."""
@@ -76,6 +76,6 @@ class LeaseChange:
             case CommitRequest(writes=(Put(value=value),)), Responded(result=Committed(succeeded=True)):
                 written = decode(value, MemberRecord)
                 if written.incarnation == incarnation:
-                    self.in_use = times_of(written, self.in_use)
+                    self.in_use = lease_times_of(written, self.in_use)
             case _:
                 pass

@@ -14,24 +14,24 @@ from quorate.core.authority import purposes
 from quorate.core.authority.admission import Admissions
 from quorate.core.authority.authority_view import AuthorityView, Versioned
 from quorate.core.authority.cluster_formation import Formation
-from quorate.core.authority.compose_order import Duties, compose
-from quorate.core.authority.coordinator_handover import LASTING_SUSPICIONS, Handover
+from quorate.core.authority.compose_order import MembershipTasks, compose
+from quorate.core.authority.coordinator_handover import PARTITION_AFTER_SUSPICIONS, Handover
 from quorate.core.authority.failure_detection import Suspicions
-from quorate.core.authority.heartbeat_intervals import Paces
-from quorate.core.authority.lease_alone import LeaseAlone
+from quorate.core.authority.heartbeat_intervals import PeerTimings
+from quorate.core.authority.lease_alone import SingleNodeLease
 from quorate.core.authority.lease_change import LeaseChange
 from quorate.core.authority.messages import Order, Peer, Renewal, Report
-from quorate.core.authority.patience import Patience
-from quorate.core.authority.renewal import adopt, proof, renew
+from quorate.core.authority.patience import SuspicionDelay
+from quorate.core.authority.renewal import apply_response, renew, renewal_from
 from quorate.core.authority.step_context import (
-    Note,
     Outcome,
     Request,
     Responded,
+    RuleNote,
     StepContext,
     peer_of,
     put_member,
-    with_times,
+    with_lease_times,
 )
 from quorate.core.authority.timings import Timings
 from quorate.model import keys
@@ -44,12 +44,12 @@ HOST_WAIT_S = 5.0
 """How long a node waits for its resource host before it asks to be admitted without one."""
 
 
-class Step(LocalValue):
+class MembershipStep(LocalValue):
     """The output of one `Membership` step: the complete order for the sentinel, and requests to the store."""
 
     order: Order
     requests: tuple[Request, ...]
-    notes: tuple[Note, ...]
+    notes: tuple[RuleNote, ...]
     deadline: float | None
     lease_margin_s: float | None = None
     """If set, another step is due when less than this time is left of the lease."""
@@ -70,14 +70,14 @@ class Membership:
         admissions: type[Admissions] = Admissions,
         formation: type[Formation] = Formation,
         handover: type[Handover] = Handover,
-        patience: type[Patience] = Patience,
+        suspicion_delay: type[SuspicionDelay] = SuspicionDelay,
         lease_change: type[LeaseChange] = LeaseChange,
     ) -> None:
         """Create the membership of one node. The last six arguments are the classes that implement the rules."""
         self.node = node
         self.timings = timings
         """The desired lease time L and stop time G, and the slowest heartbeats that this node has with any peer."""
-        self.paces: Paces | None = None
+        self.paces: PeerTimings | None = None
         """Heartbeat interval and suspicion time for each peer; None if `timings` applies to all."""
         self.boot_id = boot_id
         self.wall_s = 0.0
@@ -112,12 +112,12 @@ class Membership:
         self._stopped_at_s = 0.0
         """When this node lost its right to run resources, see `MemberRecord.stopped_at_s`. 0.0 while it is up."""
         self._new_incarnation = new_incarnation
-        self._new_duties: Callable[[float], Duties] = lambda at: Duties(
+        self._new_tasks: Callable[[float], MembershipTasks] = lambda at: MembershipTasks(
             suspicions=suspicions(), admissions=admissions(), formation=formation(at), handover=handover()
         )
-        self._duties = self._new_duties(now)
-        self._patience = patience()
-        self.alone = LeaseAlone()
+        self._tasks = self._new_tasks(now)
+        self._suspicion_delay = suspicion_delay()
+        self.single_node_lease = SingleNodeLease()
         self._new_lease_change = lease_change
         self._lease_change = lease_change(timings.lease_times)
         self._order = Order(serial=0)
@@ -133,14 +133,14 @@ class Membership:
         me = view.members.get(self.node)
         return me is not None and me.record.state == "up" and me.record.incarnation == self.incarnation != ""
 
-    def leads(self, view: AuthorityView, report: Report) -> bool:
+    def is_coordinator(self, view: AuthorityView, report: Report) -> bool:
         """Return True if this node is the coordinator, has not released the role, and has a complete view."""
         known = view.coordinator
         return (
             known is not None
             and known.record.node == self.node
             and known.record.epoch > report.released_epoch
-            and self._duties.handover.resigned_epoch != known.record.epoch
+            and self._tasks.handover.resigned_epoch != known.record.epoch
             and view.position.revision >= known.revision
             and self.is_up(view)
         )
@@ -153,15 +153,15 @@ class Membership:
     @property
     def awaited(self) -> frozenset[int]:
         """The silent nodes that are not suspected yet, because links return late after an outage (rule 16)."""
-        return self._patience.awaited
+        return self._suspicion_delay.awaited
 
     @property
     def replaced_nodes(self) -> frozenset[int]:
         """The nodes that may still run groups from before a forced quorum. This node forms no cluster meanwhile."""
-        return self._duties.formation.replaced_nodes
+        return self._tasks.formation.replaced_nodes
 
     @property
-    def gives_up(self) -> bool:
+    def is_giving_up(self) -> bool:
         """True if this node is ending its current incarnation and will come back with a new one."""
         return self._given_up == self.incarnation != ""
 
@@ -170,54 +170,58 @@ class Membership:
 
         Return False if this node was already giving up this incarnation.
         """
-        new = not self.gives_up
+        new = not self.is_giving_up
         self._given_up = self.incarnation
         return new
 
     # ---------------------------------------------------------------- the step
 
-    def step(self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]) -> Step:
+    def step(
+        self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]
+    ) -> MembershipStep:
         """Decide what this node does now for its membership.
 
         `busy` are the purposes of the store requests in flight.
         """
         if not self._adopted:  # send no new order until the previous daemon's state is known
-            return Step(self._order, (), (), None)
+            return MembershipStep(self._order, (), (), None)
         if view.position.revision == 0 and not self.leaving:
             # This daemon has read nothing from the store yet, so the previous daemon's order stays in effect. An order
             # built from an empty view would take the lease from a healthy node if the store is down, too.
-            return Step(self._order, (), (), None)
+            return MembershipStep(self._order, (), (), None)
         context = StepContext(self.node, self.timings_in_use, now, view, report, self.incarnation, busy)
         context.paces, context.wall_s, context.stopped_at_s = self.paces, self.wall_s, self._stopped_at_s
-        silent = self._patience.silent(context)
+        silent = self._suspicion_delay.silent_peers(context)
         self._step_own_incarnation(context)
         context.incarnation = self.incarnation
         if view.epoch != self._epoch:
             self._epoch = view.epoch
-            self._duties.suspicions.begin_epoch(view.epoch, context)
+            self._tasks.suspicions.begin_epoch(view.epoch, context)
         up = self.is_up(view)
         self._stopped_at_s = 0.0 if up else self._stopped_at_s
-        leads = up and self.leads(view, report)
+        is_coordinator = up and self.is_coordinator(view, report)
         # A node that cannot get a lease any more must not clear a suspicion: nobody would take its groups over.
-        if up and not (self.leaving or self.gives_up or report.is_ending):
-            renew(context, leads=leads, proved_at=self._proved_at)
-            self._lease_change.step(context, self.alone.wanted(context, self.timings.lease_times), self._order)
+        if up and not (self.leaving or self.is_giving_up or report.is_ending):
+            renew(context, leads=is_coordinator, proved_at=self._proved_at)
+            self._lease_change.step(
+                context, self.single_node_lease.wanted(context, self.timings.lease_times), self._order
+            )
             context.timings = self.timings_in_use
-            if leads:
+            if is_coordinator:
                 self._lead(context, silent)
             else:
                 self._follow(context, silent)
         serial = self._order.serial
-        leaving = self.leaving or self.gives_up
-        wanted = compose(context, self._duties, serial=serial, up=up, leads=leads, leaving=leaving)
+        leaving = self.leaving or self.is_giving_up
+        wanted = compose(context, self._tasks, serial=serial, up=up, leads=is_coordinator, leaving=leaving)
         order = self._order = self._order if wanted == self._order else replace(wanted, serial=serial + 1)
-        self._duties.suspicions.note_order(order.serial, context)
-        self._duties.admissions.note_order(order.serial, context)
-        self._duties.formation.note_order(order.serial, context)
+        self._tasks.suspicions.record_order(order.serial, context)
+        self._tasks.admissions.record_order(order.serial, context)
+        self._tasks.formation.record_order(order.serial, context)
         future = [when for when in context.deadlines if when > now]
         immediate = any(when <= now for when in context.deadlines) and report.serial >= order.serial
         deadline = now if immediate else min(future, default=None)
-        return Step(order, tuple(context.requests), tuple(context.notes), deadline, context.lease_margin_s)
+        return MembershipStep(order, tuple(context.requests), tuple(context.notes), deadline, context.lease_margin_s)
 
     def adopt(self, report: Report) -> None:
         """Take over the incarnation and the unsettled transactions from the previous daemon (rule 8).
@@ -234,11 +238,11 @@ class Membership:
         self._lease_change.in_use = previous.lease_times or self._lease_change.in_use
         for unsettled in (*report.unsettled, *previous.unsettled):
             if unsettled.kind == "admission":
-                self._duties.admissions.adopt(unsettled)
+                self._tasks.admissions.adopt(unsettled)
             elif unsettled.kind == "forming":
-                self._duties.formation.unsettled = unsettled
+                self._tasks.formation.unsettled = unsettled
             else:
-                self._duties.suspicions.adopt(unsettled)
+                self._tasks.suspicions.adopt(unsettled)
 
     # ---------------------------------------------------------------- this node's own incarnation
 
@@ -257,16 +261,16 @@ class Membership:
         must_leave = suspicion is not None and suspicion.must_leave
         if me is not None and self.is_up(view) and self._keeps_others_from_forming(context, me):
             self.give_up()  # after a stall, a sentinel can report an expired lease that it has not revoked yet
-            if self._order.end_all and context.sentinel_follows(self._order.serial):
+            if self._order.end_all and context.sentinel_confirmed(self._order.serial):
                 self._write_own_end(context, me, "lease_over")
-        if self.leaving or must_leave or (self.gives_up and self.is_up(view)):
+        if self.leaving or must_leave or (self.is_giving_up and self.is_up(view)):
             if ended and self.is_up(view) and me is not None:
                 self._write_own_end(context, me, "released" if self.leaving else "ended")
             elif ended and self.leaving:
                 self.left = True
             return
         if ended:
-            context.note(3, "new incarnation", self.node)
+            context.log_rule(3, "new incarnation", self.node)
             self._begin_incarnation(context)
         if not self.is_up(view) and not replaced and self.compatible and view.is_listed(self.node):
             self._ask_to_join(context)  # an evicted node neither asks to be admitted nor forms
@@ -282,7 +286,7 @@ class Membership:
             return False
         heard = [one for one in report.heard if not one.silent]
         joining = {one.peer.node for one in heard} & view.joins.keys() - view.up().keys()
-        has_waited = report.now >= report.lease_until + context.wait_s(me.record)
+        has_waited = report.now >= report.lease_until + context.declaration_wait_s(me.record)
         return bool(joining) and has_waited and not any(one.acting for one in heard)
 
     def _lease_end(self, context: StepContext) -> float:
@@ -294,10 +298,10 @@ class Membership:
         self.incarnation = self._new_incarnation()
         self._lease_change = self._new_lease_change(self.timings.lease_times)
         context.incarnation, context.timings = self.incarnation, self.timings
-        previous, self._duties = self._duties, self._new_duties(context.now)
-        self._duties.formation.unsettled = previous.formation.unsettled
-        self._duties.handover = previous.handover
-        self._duties.handover.resigned_epoch = 0
+        previous, self._tasks = self._tasks, self._new_tasks(context.now)
+        self._tasks.formation.unsettled = previous.formation.unsettled
+        self._tasks.handover = previous.handover
+        self._tasks.handover.resigned_epoch = 0
         self._incarnation_began_at = context.now
 
     def _write_own_end(self, context: StepContext, me: Versioned[MemberRecord], end: Proof) -> None:
@@ -314,11 +318,11 @@ class Membership:
         if not context.commit(purposes.WriteOwnEnd(), guards, (put_member(down),)):
             return
         if end == "lease_over":
-            context.note(13, "declares itself down", self.node)
-        elif self.leaving or self.gives_up:
-            context.note(10, "released" if self.leaving else "given up", self.node)
+            context.log_rule(13, "declares itself down", self.node)
+        elif self.leaving or self.is_giving_up:
+            context.log_rule(10, "released" if self.leaving else "given up", self.node)
         else:
-            context.note(3, "order obeyed", self.node)
+            context.log_rule(3, "order obeyed", self.node)
 
     def _ask_to_join(self, context: StepContext) -> None:
         """Ask to be admitted, and form the cluster if this node is allowed to (rules 11 and 13)."""
@@ -326,7 +330,7 @@ class Membership:
         mine = view.joins.get(self.node)
         waits_for_host = not self.can_host and context.now - self._incarnation_began_at < HOST_WAIT_S
         if waits_for_host:
-            context.due(self._incarnation_began_at + HOST_WAIT_S)
+            context.schedule(self._incarnation_began_at + HOST_WAIT_S)
         elif mine is None or mine.record.incarnation != self.incarnation:
             request = JoinRequest(
                 node=self.node,
@@ -336,12 +340,12 @@ class Membership:
                 stopped_at_s=context.stopped_at_s,
                 software=self.software,
             )
-            request = with_times(request, self._lease_change.in_use)
+            request = with_lease_times(request, self._lease_change.in_use)
             # Without the guard, a repeated request could arrive after the admission, and would never be deleted.
             known, key = view.members.get(self.node), keys.member(self.node)
             not_admitted = Absent(key) if known is None else Unchanged(key, known.revision)
             context.commit(purposes.Join(), (not_admitted,), (Put(keys.join(self.node), encode(request)),))
-        formation = self._duties.formation
+        formation = self._tasks.formation
         if self.may_form and (self.links_up or formation.unsettled is not None):
             formation.step(context, self.boot_id, self.awaited)
         elif self.may_form:
@@ -352,21 +356,21 @@ class Membership:
     def _lead(self, context: StepContext, silent: frozenset[Peer]) -> None:
         """Do the coordinator's tasks: monitor all nodes, admit nodes, and resolve partitions."""
         view = context.view
-        self._duties.suspicions.forget_heard(context, silent)
-        quiet = self._duties.suspicions.silent_but_alive(context.now, context)
+        self._tasks.suspicions.drop_obsolete(context, silent)
+        quiet = self._tasks.suspicions.silent_but_alive(context.now, context)
         for node, known in view.up().items():
             if node == self.node:
                 continue
             peer = peer_of(known.record)
             if context.has_confirmed_end(peer) or (peer in silent and peer not in quiet):
-                self._duties.suspicions.start(peer, context)
-        cut_off = self._duties.suspicions.silent_but_alive(context.now, context, suspicions=LASTING_SUSPICIONS)
-        for node in self._duties.handover.resolve_cuts(context, cut_off):
+                self._tasks.suspicions.start(peer, context)
+        cut_off = self._tasks.suspicions.silent_but_alive(context.now, context, suspicions=PARTITION_AFTER_SUSPICIONS)
+        for node in self._tasks.handover.resolve_partitions(context, cut_off):
             if context.view.expulsions_left == 0:
                 break
-            self._duties.suspicions.start(peer_of(view.members[node].record), context, must_leave=True)
-        self._duties.suspicions.advance(context, silent, takeover=False)
-        self._duties.admissions.step(context)
+            self._tasks.suspicions.start(peer_of(view.members[node].record), context, must_leave=True)
+        self._tasks.suspicions.advance(context, silent, takeover=False)
+        self._tasks.admissions.step(context)
 
     def _follow(self, context: StepContext, silent: frozenset[Peer]) -> None:
         """Monitor the coordinator, and take over its role if it is lost or has released the role."""
@@ -375,21 +379,21 @@ class Membership:
             return
         coordinator = context.view.members.get(known.record.node)
         if coordinator is None or coordinator.record.state == "down":
-            self._duties.handover.take_over(context, known, "the coordinator has left")
+            self._tasks.handover.take_over(context, known, "the coordinator has left")
             return
         if known.record.node == self.node:
             if context.report.released_epoch >= known.record.epoch:
-                self._duties.handover.take_over(context, known, "own role was released")
+                self._tasks.handover.take_over(context, known, "own role was released")
             return
         peer = peer_of(coordinator.record)
         heard = context.heard(peer)
         if heard is not None and heard.released_epoch >= known.record.epoch:
-            self._duties.handover.take_over(context, known, "the coordinator confirmed its role released")
-        self._duties.suspicions.forget_heard(context, silent)
-        quiet = self._duties.suspicions.silent_but_alive(context.now, context)
+            self._tasks.handover.take_over(context, known, "the coordinator confirmed its role released")
+        self._tasks.suspicions.drop_obsolete(context, silent)
+        quiet = self._tasks.suspicions.silent_but_alive(context.now, context)
         if context.has_confirmed_end(peer) or (peer in silent and peer not in quiet):
-            self._duties.suspicions.start(peer, context)
-        self._duties.suspicions.advance(context, silent, takeover=True)
+            self._tasks.suspicions.start(peer, context)
+        self._tasks.suspicions.advance(context, silent, takeover=True)
 
     # ---------------------------------------------------------------- responses
 
@@ -398,17 +402,17 @@ class Membership:
         purpose = request.purpose
         assert isinstance(purpose, purposes.MembershipPurpose)
         if isinstance(outcome, Responded):
-            adopt(request, outcome.result, view)
+            apply_response(request, outcome.result, view)
         match purpose:
             case purposes.Suspect() | purposes.DeclareDown() | purposes.SettleDeclaration():
-                self._duties.suspicions.handle_outcome(purpose, outcome, now)
+                self._tasks.suspicions.handle_outcome(purpose, outcome, now)
             case purposes.Admit() | purposes.WithdrawAdmission():
-                self._duties.admissions.handle_outcome(purpose.node, outcome)
+                self._tasks.admissions.handle_outcome(purpose.node, outcome)
             case purposes.SuspectBeforeForming() | purposes.Form() | purposes.SettleForming():
-                self._duties.formation.handle_outcome(purpose, outcome, now)
+                self._tasks.formation.handle_outcome(purpose, outcome, now)
             case purposes.RenewLease() | purposes.ClearSuspicion():
                 if isinstance(outcome, Responded):
-                    renewal = proof(self.node, self.incarnation, request, outcome)
+                    renewal = renewal_from(self.node, self.incarnation, request, outcome)
                     self._proved_at = now if renewal is not None else self._proved_at
                     return renewal
             case purposes.RecordLeaseTimes():

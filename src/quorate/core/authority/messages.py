@@ -177,7 +177,7 @@ class Heard(NamedTuple):
     """When the last heartbeat of this incarnation arrived."""
 
 
-_LASTING = attrgetter(*(name for name in Heard._fields if name not in {"log", "seen_log", "at"}))
+_STABLE_FIELDS = attrgetter(*(name for name in Heard._fields if name not in {"log", "seen_log", "at"}))
 
 
 @dataclass(frozen=True, slots=True)
@@ -214,11 +214,11 @@ class Report:
         """True if the lease is permanently lost, and not all resources are confirmed stopped yet."""
         return 0.0 < self.lease_until <= self.now and self.suspended is None and self.ended != self.incarnation
 
-    def lasting(self) -> tuple[object, ...]:
+    def stable_fields(self) -> tuple[object, ...]:
         """Return the fields that rarely change: all but the times and the Raft log positions."""
         return (
             *(self.serial, self.incarnation, self.ended, self.released_epoch, self.acting, self.silent),
             *(self.unsettled, self.watchdog_s, self.order, self.lapsed_at, self.stalled_at, self.suspended),
             self.is_ending,
-            *map(_LASTING, self.heard),
+            *map(_STABLE_FIELDS, self.heard),
         )

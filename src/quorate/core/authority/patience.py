@@ -14,7 +14,7 @@ from typing import Final
 from quorate.core.authority.messages import Heard, Peer
 from quorate.core.authority.step_context import StepContext, attestation_of, peer_of
 
-LONGEST_PAUSE_S: Final = 10.0
+MAX_SUSPICION_DELAY_S: Final = 10.0
 """The maximum time that a node waits for another one after a network outage, in seconds."""
 ADMISSION_READ_S: Final = 5.0
 """The time within which a healthy node reads its own admission, in seconds."""
@@ -26,7 +26,7 @@ that has permanently lost its lease and does not finish stopping its resources. 
 fail over."""
 
 
-class Patience:
+class SuspicionDelay:
     """Decides which peers count as silent, for one node."""
 
     def __init__(self) -> None:
@@ -46,7 +46,7 @@ class Patience:
         self._seen_up: set[Peer] | None = None
         """The peers that were heard as up, or were admitted before this daemon started."""
 
-    def silent(self, context: StepContext) -> frozenset[Peer]:
+    def silent_peers(self, context: StepContext) -> frozenset[Peer]:
         """Return the monitored peers that count as silent now. Call this in every step."""
         report, now = context.report, context.now
         self._follow_own_lapse(context)
@@ -64,7 +64,7 @@ class Patience:
         self.awaited = frozenset(peer.node for peer, until in self._until.items() if now < until)
         for until in self._until.values():
             if now < until:
-                context.due(until)
+                context.schedule(until)
         return frozenset(
             peer for peer in (*report.silent, *stuck, *self._revoked(context)) if peer.node not in self.awaited
         )
@@ -86,7 +86,7 @@ class Patience:
             if context.now >= due:
                 yield peer
             else:
-                context.due(due)
+                context.schedule(due)
 
     def _follow_own_lapse(self, context: StepContext) -> None:
         """Begin the delay if this node has regained its majority because other nodes are heard again.
@@ -115,11 +115,11 @@ class Patience:
             return
         if any(not one.silent and self._missed.get(one.peer.node) == one.boot_id for one in newest):
             self._paused = True
-            until = self._back_at + min(self._back_at - self._lapsed_at, LONGEST_PAUSE_S)
+            until = self._back_at + min(self._back_at - self._lapsed_at, MAX_SUSPICION_DELAY_S)
             for node, known in context.view.up().items():
                 if node != context.node:
                     self._until.setdefault(peer_of(known.record), until)
-            context.note(16, "wait for the other nodes", context.node)
+            context.log_rule(16, "wait for the other nodes", context.node)
 
     @staticmethod
     def _is_missing(peer: Peer, context: StepContext) -> bool:

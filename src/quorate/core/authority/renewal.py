@@ -33,7 +33,7 @@ def renew(context: StepContext, *, leads: bool, proved_at: float) -> None:
     if suspicion is not None:
         guards = (Unchanged(keys.member(context.node), me.revision),)
         if context.commit(purposes.ClearSuspicion(), guards, (put_member(_unsuspected(me.record)),)):
-            context.note(3, "clear suspicion", context.node, f"suspected by node {suspicion.author}")
+            context.log_rule(3, "clear suspicion", context.node, f"suspected by node {suspicion.author}")
         return
     coordinator = context.view.coordinator
     # A coordinator needs the acknowledgements of all nodes and waits for the slowest node. All other nodes need only
@@ -43,38 +43,38 @@ def renew(context: StepContext, *, leads: bool, proved_at: float) -> None:
     context.lease_margin_s = timings.renew_margin_s
     if report.lease_until - report.now >= timings.renew_margin_s and (report.acting or not leads):
         return  # the sentinel reports immediately when acknowledgements are missing
-    context.due(context.now + timings.heartbeat_s / 2)
+    context.schedule(context.now + timings.heartbeat_s / 2)
     if report.now < proved_at:
         return  # the sentinel has not reported the effect of the last renewal yet
     if context.read(purposes.RenewLease(), (keys.member(context.node), keys.COORDINATOR)):
-        context.note(4 if leads else 3, "renew by reading", context.node)
+        context.log_rule(4 if leads else 3, "renew by reading", context.node)
 
 
 def _unsuspected(record: MemberRecord) -> MemberRecord:
     return replace(record, suspicion=None)
 
 
-def adopt(request: Request, result: Snapshot | Committed, view: AuthorityView) -> None:
+def apply_response(request: Request, result: Snapshot | Committed, view: AuthorityView) -> None:
     """Apply the records in a store response to the view.
 
     Newer records in the view stay, so that a late response cannot bring back an older state (rule 9).
     """
     if isinstance(result, Snapshot):
         for item in result.items:
-            view.note(item.key, item.value, item.mod_revision)
+            view.update_key(item.key, item.value, item.mod_revision)
     elif not result.succeeded:
         for item in result.current:
-            view.note(item.key, item.value, item.mod_revision)
+            view.update_key(item.key, item.value, item.mod_revision)
     elif not isinstance(request, ReadRequest):
         for write in request.writes:
             match write:
                 case Put(key=key, value=value):
-                    view.note(key, value, result.position.revision)
+                    view.update_key(key, value, result.position.revision)
                 case Delete(key=key):
-                    view.note(key, None, result.position.revision)
+                    view.update_key(key, None, result.position.revision)
 
 
-def proof(node: int, incarnation: str, request: Request, outcome: Responded) -> Renewal | None:
+def renewal_from(node: int, incarnation: str, request: Request, outcome: Responded) -> Renewal | None:
     """Return the renewal that a response to `RenewLease` or `ClearSuspicion` proves, or None.
 
     The renewal counts from when the request was sent, because a suspicion may have been recorded before the response

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TypeVar
 
 from quorate.core.authority.authority_view import AuthorityView
-from quorate.core.authority.heartbeat_intervals import Paces
+from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.messages import Heard, Peer, Report
 from quorate.core.authority.purposes import MembershipPurpose, Purpose
 from quorate.core.authority.timings import LeaseTimes, Timings
@@ -57,7 +57,7 @@ class Unknown(LocalValue):
 Outcome = Responded | NotExecuted | Unknown
 
 
-class Note(LocalValue):
+class RuleNote(LocalValue):
     """A log entry for an applied rule of design §4: its number, the branch, the node concerned, and a short detail."""
 
     rule: int
@@ -77,7 +77,7 @@ class StepContext(MutableState):
     incarnation: str
     busy: frozenset[Purpose] = frozenset()
     requests: list[Request] = []
-    notes: list[Note] = []
+    notes: list[RuleNote] = []
     deadlines: list[float] = []
     lease_margin_s: float | None = None
     """If set, another step is due as soon as the sentinel reports that less than this time is left of the lease."""
@@ -87,7 +87,7 @@ class StepContext(MutableState):
     """The wall-clock time in seconds, recorded for display only."""
     stopped_at_s: float = 0.0
     """When this node lost its right to run resources, see `MemberRecord.stopped_at_s`. 0.0 while it is up."""
-    paces: Paces | None = None
+    paces: PeerTimings | None = None
     """Heartbeat interval and suspicion time for each peer; None if `timings`, the slowest values, apply to all."""
 
     def commit(self, purpose: MembershipPurpose, guards: tuple[Guard, ...], writes: tuple[Write, ...]) -> bool:
@@ -104,9 +104,9 @@ class StepContext(MutableState):
         self.requests.append(ReadRequest(purpose, wanted))
         return True
 
-    def note(self, rule: int, branch: str, node: int = 0, detail: str = "") -> None:
+    def log_rule(self, rule: int, branch: str, node: int = 0, detail: str = "") -> None:
         """Record that a rule of design §4 was applied."""
-        self.notes.append(Note(rule, branch, node, detail))
+        self.notes.append(RuleNote(rule, branch, node, detail))
 
     def suspicion_s(self, node: int) -> float:
         """Return the suspicion time between this node and `node` (rule 5)."""
@@ -114,16 +114,16 @@ class StepContext(MutableState):
 
     def timings_with(self, node: int) -> Timings:
         """Return the heartbeat timings between this node and `node`."""
-        return self.timings if self.paces is None else self.timings.at(self.paces.of(node))
+        return self.timings if self.paces is None else self.timings.with_heartbeat(self.paces.of(node))
 
-    def wait_s(self, record: MemberRecord) -> float:
+    def declaration_wait_s(self, record: MemberRecord) -> float:
         """Return how long the node of `record` must be suspected before it is declared down.
 
         The times come from that record, because the node's lease may be longer than this node's (rules 7 and 17).
         """
-        return times_of(record, self.timings.lease_times).declaration_wait_s
+        return lease_times_of(record, self.timings.lease_times).declaration_wait_s
 
-    def due(self, when: float) -> None:
+    def schedule(self, when: float) -> None:
         """Schedule another step at the time `when`."""
         self.deadlines.append(when)
 
@@ -131,7 +131,7 @@ class StepContext(MutableState):
         """Return what the sentinel knows about `peer` from its heartbeats, or None."""
         return next((heard for heard in self.report.heard if heard.peer == peer), None)
 
-    def sentinel_follows(self, order_serial: int) -> bool:
+    def sentinel_confirmed(self, order_serial: int) -> bool:
         """Return True if the sentinel has confirmed the order `order_serial` or a later one.
 
         Serial 0 means that no order was sent yet.
@@ -190,12 +190,12 @@ def attestation_of(record: MemberRecord) -> Attestation | None:
     return record.suspicion.attestation if record.state == "up" and record.suspicion is not None else None
 
 
-def times_of(record: MemberRecord, otherwise: LeaseTimes) -> LeaseTimes:
+def lease_times_of(record: MemberRecord, otherwise: LeaseTimes) -> LeaseTimes:
     """Return the longest lease times on which the node of `record` may rely; `otherwise` if it records none."""
     return LeaseTimes(record.lease_ms / 1000, record.ending_ms / 1000) if record.lease_ms else otherwise
 
 
-def with_times(record: Timed, times: LeaseTimes) -> Timed:
+def with_lease_times(record: Timed, times: LeaseTimes) -> Timed:
     """Return the record with these lease times."""
     return replace(record, lease_ms=round(times.lease_s * 1000), ending_ms=round(times.ending_s * 1000))
 

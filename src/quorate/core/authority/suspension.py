@@ -22,7 +22,7 @@ This time may be longer than G. Once the freeze is requested, a process runs no 
 But the kernel reports this only when the process has left its system call, and a database can wait long for its
 disk."""
 
-Limits = Mapping[str, float]
+SuspendLimitsByGroup = Mapping[str, float]
 """For each group that may run on a node: how long it may stay suspended, in seconds. 0.0 means never."""
 
 
@@ -40,7 +40,7 @@ class Suspension:
     """The deadline for freezing and stopping; None if both are finished."""
 
     @staticmethod
-    def begin(limits: Limits, since: float, now: float) -> Suspension | None:
+    def begin(limits: SuspendLimitsByGroup, since: float, now: float) -> Suspension | None:
         """Return the suspension of a node with these groups.
 
         Return None if it has groups and none allows suspension.
@@ -48,12 +48,12 @@ class Suspension:
         groups = frozenset(group for group, timeout_s in limits.items() if timeout_s > 0.0)
         return Suspension(since, groups, not limits, now + SETTLING_TIMEOUT_S) if groups or not limits else None
 
-    def deadline(self, limits: Limits) -> float:
+    def deadline(self, limits: SuspendLimitsByGroup) -> float:
         """Return when the next group must be killed, or the whole incarnation must end."""
         first = self.since + min((limits.get(group, 0.0) for group in self.groups), default=IDLE_TIMEOUT_S)
         return first if self.settle_by is None else min(first, self.settle_by)
 
-    def keeping(self, limits: Limits, now: float) -> frozenset[str]:
+    def groups_within_limit(self, limits: SuspendLimitsByGroup, now: float) -> frozenset[str]:
         """Return the frozen groups that have not reached their limit."""
         return frozenset(group for group in self.groups if now < self.since + limits.get(group, 0.0))
 

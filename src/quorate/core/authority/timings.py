@@ -16,7 +16,7 @@ FREEZING_FRACTION = 0.25
 """The fraction of G in which the sentinel may freeze the resource hosts. After it, they stop their resources."""
 ENDING_FRACTION = 0.75
 """The fraction of G after which a process that has not stopped or frozen its resources is killed with them."""
-LONGEST_LEASE_S = 120.0
+MAX_LEASE_S = 120.0
 SUSPICIONS_PER_LEASE = 5
 """If the lease is longer than that of the profile, the suspicion time is at least the lease divided by this number."""
 
@@ -46,28 +46,28 @@ class LeaseTimes(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Pace:
+class HeartbeatTiming:
     """How often two nodes exchange heartbeats, and after how much silence one suspects the other."""
 
     heartbeat_s: float
     suspicion_s: float
 
     @property
-    def path_late_s(self) -> float:
+    def path_timeout_s(self) -> float:
         """min(S / 2, 2.5 x heartbeat): after this silence on a path, connections move to another that works.
 
         A long lease lengthens S, so that a node is suspected later. That is no reason to stay on a dead network.
         """
         return min(self.suspicion_s / 2, 2.5 * self.heartbeat_s)
 
-    def mildest(self, other: Pace) -> Pace:
+    def max_tolerant(self, other: HeartbeatTiming) -> HeartbeatTiming:
         """Return the shorter interval and the longer suspicion time, which are safe whichever the peer uses."""
-        return Pace(min(self.heartbeat_s, other.heartbeat_s), max(self.suspicion_s, other.suspicion_s))
+        return HeartbeatTiming(min(self.heartbeat_s, other.heartbeat_s), max(self.suspicion_s, other.suspicion_s))
 
-    def calmest(self, *others: Pace) -> Pace:
+    def slowest(self, *others: HeartbeatTiming) -> HeartbeatTiming:
         """Return the longest heartbeat interval and the longest suspicion time of all these timings."""
         paces = (self, *others)
-        return Pace(max(pace.heartbeat_s for pace in paces), max(pace.suspicion_s for pace in paces))
+        return HeartbeatTiming(max(pace.heartbeat_s for pace in paces), max(pace.suspicion_s for pace in paces))
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,16 +83,18 @@ class Timings:
     hang_limit_s: float = 1.0
 
     @property
-    def pace(self) -> Pace:
+    def pace(self) -> HeartbeatTiming:
         """The heartbeat interval and the suspicion time of these timings."""
-        return Pace(self.heartbeat_s, self.suspicion_s)
+        return HeartbeatTiming(self.heartbeat_s, self.suspicion_s)
 
-    def safe_beside(self, other: Timings) -> Timings:
+    def compatible_with(self, other: Timings) -> Timings:
         """Return timings that also work while some nodes or etcd members still use the `other` ones."""
         slower = max(self, other, key=lambda one: one.store_election_s)
-        return slower.at(self.pace.mildest(other.pace)).with_lease(self.lease_times.longest(other.lease_times))
+        return slower.with_heartbeat(self.pace.max_tolerant(other.pace)).with_lease(
+            self.lease_times.longest(other.lease_times)
+        )
 
-    def at(self, pace: Pace) -> Timings:
+    def with_heartbeat(self, pace: HeartbeatTiming) -> Timings:
         """Return the same timings with the heartbeat interval and the suspicion time of `pace`."""
         if pace == self.pace:
             return self
@@ -169,14 +171,14 @@ class Timings:
         return max(self.suspicion_s, 2 * self.store_election_s) + self.declaration_wait_s
 
     @property
-    def shortest_lease_s(self) -> float:
+    def min_lease_s(self) -> float:
         """4 x election + heartbeat + 100 ms: with a shorter lease, healthy resources would stop during elections."""
         return 4 * self.store_election_s + self.heartbeat_s + 0.1
 
     def problems(self) -> tuple[str, ...]:
         """Return the reasons why these timings must not be used; empty if they may be used."""
         found: list[str] = []
-        minimum = self.shortest_lease_s
+        minimum = self.min_lease_s
         if self.lease_s < minimum - 1e-9:
             found.append(
                 f"the lease of {self.lease_s * 1000:.0f} ms is shorter than 4 x database election + heartbeat + 100 ms"
@@ -198,7 +200,7 @@ WIDE = Timings(0.500, 2.500, 5.000, 1.000, 0.100, 1.000, hang_limit_s=2.0)
 PROFILES = {"default": DEFAULT, "fast": FAST, "wide": WIDE}
 
 
-def in_force(profile: str, delay_ms: int = 0, threshold: int = 0, lease_ms: int = 0) -> Timings:
+def effective_timings(profile: str, delay_ms: int = 0, threshold: int = 0, lease_ms: int = 0) -> Timings:
     """Return the profile's timings, with overrides for the heartbeat interval, threshold and lease time.
 
     `threshold` is the number of heartbeats that may be missed. 0 keeps the profile's value. Without a `threshold`, a

@@ -10,8 +10,8 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import CLOCK_DIFFERENCE_S
-from quorate.core.reasons import cause_sentence, in_past, node_name
+from quorate.core.decision_time import MAX_CLOCK_SKEW_S
+from quorate.core.reasons import cause_sentence, format_past_reason, node_name
 from quorate.model.base import LocalValue
 from quorate.model.membership import MemberRecord
 from quorate.model.resources.workload import Assignment, Reason
@@ -23,7 +23,7 @@ _DEPARTURES: Final = {
     "node_stopping": "was stopped",
     "node_evicted_soon": "was evicted",
 }
-_SAY_NOTHING: Final = frozenset({"by_number", "named_by_request", "owner_returned", "excluded_this_round"})
+_UNINFORMATIVE: Final = frozenset({"by_number", "named_by_request", "owner_returned", "excluded_this_round"})
 """Reasons that add nothing to the cause."""
 
 
@@ -38,48 +38,48 @@ class Arrival(LocalValue):
     """The other reasons of the assignment, which `clause` does not cover."""
 
 
-def arrival_of(view: ClusterView, now: Assignment, when: Callable[[float], str]) -> Arrival:
+def arrival_of(view: ClusterView, current: Assignment, when: Callable[[float], str]) -> Arrival:
     """Return why the group has this assignment. `when` formats a wall-clock time."""
-    reasons = tuple(reason for reason in dict.fromkeys(now.reasons) if reason.code not in _SAY_NOTHING)
-    plain = f"because {cause_sentence(now.cause)}" if now.cause else ""
-    if now.cause == "created":
-        plain = f"where it was created{when(now.at_s)}"
-    if now.cause == "copy_begun":
-        plain = f"where it was started as an instance{when(now.at_s)}"
+    reasons = tuple(reason for reason in dict.fromkeys(current.reasons) if reason.code not in _UNINFORMATIVE)
+    plain = f"because {cause_sentence(current.cause)}" if current.cause else ""
+    if current.cause == "created":
+        plain = f"where it was created{when(current.at_s)}"
+    if current.cause == "copy_begun":
+        plain = f"where it was started as an instance{when(current.at_s)}"
     if not reasons:
         return Arrival(plain, "", ())
     first = reasons[0]
-    if first.code in {"resource_failed_for_good", "cannot_come_online_here"} and now.cause == "resource_failed":
-        node = now.owner if now.phase == "stop" else now.former
+    if first.code in {"resource_failed_for_good", "cannot_come_online_here"} and current.cause == "resource_failed":
+        node = current.owner if current.phase == "stop" else current.former
         verb = "failed" if first.code == "resource_failed_for_good" else "could not start"
-        at = when(_failed_at_s(view, now, node, first.subject))
+        at = when(_failed_at_s(view, current, node, first.subject))
         clause = f"because resource {first.subject} {verb} on {node_name(view, node)}{at}"
         return Arrival(clause, first.detail, reasons[1:])
-    if event := _event(view, now, first, when):
+    if event := _event(view, current, first, when):
         return Arrival(f"because {event}", "", reasons[1:])
-    if now.cause == "created" and first.node == now.owner and now.phase == "run":
-        return Arrival(f"because {in_past(view, first)} when the group was created", "", reasons[1:])
+    if current.cause == "created" and first.node == current.owner and current.phase == "run":
+        return Arrival(f"because {format_past_reason(view, first)} when the group was created", "", reasons[1:])
     return Arrival(plain, "", reasons)
 
 
-def _event(view: ClusterView, now: Assignment, first: Reason, when: Callable[[float], str]) -> str:
+def _event(view: ClusterView, current: Assignment, first: Reason, when: Callable[[float], str]) -> str:
     """Return the event that the first reason of the assignment stands for; empty if it stands for none."""
     name = node_name(view, first.node)
-    match now.cause, first.code:
+    match current.cause, first.code:
         case "node_lost", "owner_lost":
-            return f"{name} {_LOSSES.get(first.detail, 'failed')}{when(_lost_at_s(view, now, first.node))}"
+            return f"{name} {_LOSSES.get(first.detail, 'failed')}{when(_lost_at_s(view, current, first.node))}"
         case "drained", code if code in _DEPARTURES:
             intent = view.node_intent(first.node)
             at_s = intent.requested_at_s if intent.drain or intent.stopping else 0.0
-            return f"{name} {_DEPARTURES[code]}{when(_before(at_s, now))}"
+            return f"{name} {_DEPARTURES[code]}{when(_before(at_s, current))}"
         case "moved", "move_requested":
-            what = "asked for that" if now.phase == "stop" else f"moved it there{when(now.at_s)}"
+            what = "asked for that" if current.phase == "stop" else f"moved it there{when(current.at_s)}"
             return f"{first.subject or 'somebody'} {what}" + (f" (reason: {first.detail})" if first.detail else "")
         case "failback", "preferred_owner_back" | "drain_over":
             why = "after the drain" if first.code == "drain_over" else "to a preferred owner"
-            return f"it returns {why}" if now.phase == "stop" else f"it returned {why}{when(now.at_s)}"
+            return f"it returns {why}" if current.phase == "stop" else f"it returned {why}{when(current.at_s)}"
         case ("cannot_run" | "check_failed" | "preempted" | "followed" | "released" | "moved", _):
-            return in_past(view, first)
+            return format_past_reason(view, first)
         case _:
             return ""
 
@@ -94,25 +94,27 @@ def departure_text(member: MemberRecord, when: Callable[[float], str]) -> str:
     return f"it {_LOSSES.get(member.proof, 'failed')}{when(down_since_s(member))}"
 
 
-def _lost_at_s(view: ClusterView, now: Assignment, node: int) -> float:
+def _lost_at_s(view: ClusterView, current: Assignment, node: int) -> float:
     """Return when the node was lost before the assignment; 0.0 if that is unknown. The node may be back by now."""
     for incident in (known.record for known in view.incidents.values()):
-        ended_s = incident.began_s + incident.duration_ms / 1000 + CLOCK_DIFFERENCE_S
-        if incident.cause == "node_lost" and node in incident.nodes and incident.began_s <= now.at_s <= ended_s:
+        ended_s = incident.began_s + incident.duration_ms / 1000 + MAX_CLOCK_SKEW_S
+        if incident.cause == "node_lost" and node in incident.nodes and incident.began_s <= current.at_s <= ended_s:
             return incident.began_s
     member = view.authority.members.get(node)
-    return _before(down_since_s(member.record), now) if member is not None and member.record.state == "down" else 0.0
-
-
-def _failed_at_s(view: ClusterView, now: Assignment, node: int, resource: str) -> float:
-    """Return when the resource with this name last failed on the node before the assignment; 0.0 if that is unknown."""
-    known, members = view.facts.get((node, now.group)), view.resources_of.get(now.group, {})
-    statuses = known.record.resources.items() if known is not None else ()
-    return _before(
-        next((f.failed_at_s for own, f in statuses if own in members and members[own].name == resource), 0), now
+    return (
+        _before(down_since_s(member.record), current) if member is not None and member.record.state == "down" else 0.0
     )
 
 
-def _before(at_s: float, now: Assignment) -> float:
+def _failed_at_s(view: ClusterView, current: Assignment, node: int, resource: str) -> float:
+    """Return when the resource with this name last failed on the node before the assignment; 0.0 if that is unknown."""
+    known, members = view.facts.get((node, current.group)), view.resources_of.get(current.group, {})
+    statuses = known.record.resources.items() if known is not None else ()
+    return _before(
+        next((f.failed_at_s for own, f in statuses if own in members and members[own].name == resource), 0), current
+    )
+
+
+def _before(at_s: float, current: Assignment) -> float:
     """Return the time of an event, or 0.0 if it is later than the assignment and so belongs to another event."""
-    return at_s if at_s <= now.at_s else 0.0
+    return at_s if at_s <= current.at_s else 0.0

@@ -5,55 +5,61 @@ from __future__ import annotations
 import shlex
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.placement.replicas import policy_of, primary_runs, replica_nodes, replicas_at_work, report_of_primary
+from quorate.core.placement.replicas import (
+    durability_policy_of,
+    healthy_replicas,
+    is_primary_running,
+    primary_status,
+    replica_nodes,
+)
 from quorate.core.reasons import node_name, node_title
 from quorate.model.base import LocalValue
 from quorate.model.resources.workload import ResourceSpec
 from quorate.model.shown_text import counted, listed
 
 
-class WaitingCommits(LocalValue, kw_only=True):
+class BlockedCommits(LocalValue, kw_only=True):
     """Why commits on a primary block, and what would help."""
 
     why: str
     steps: tuple[str, ...]
 
 
-def counting_replicas(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
+def eligible_standbys(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
     """Return the nodes whose replicas follow the primary and count toward `required_standbys`."""
-    primary = report_of_primary(view, spec)
+    primary = primary_status(view, spec)
     followers = set(primary.followers if primary is not None else ()) & view.authority.up().keys()
-    return policy_of(view, spec).eligible(followers)
+    return durability_policy_of(view, spec).eligible(followers)
 
 
-def lasting_replicas(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
+def remaining_standbys(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
     """Return the replicas that count now, and will still count after the pending user requests are executed."""
-    return counting_replicas(view, spec) & replicas_at_work(view, spec)
+    return eligible_standbys(view, spec) & healthy_replicas(view, spec)
 
 
-def missing_after_move(view: ClusterView, spec: ResourceSpec, target: int) -> int:
+def missing_standbys_after_move(view: ClusterView, spec: ResourceSpec, target: int) -> int:
     """Return how many standbys the new primary would lack after a switchover, if the old primary follows it."""
-    if not primary_runs(view, spec):
+    if not is_primary_running(view, spec):
         return 0
     owner = view.assignments[spec.group].record.owner
-    following = policy_of(view, spec).eligible({owner, *lasting_replicas(view, spec)} - {target})
+    following = durability_policy_of(view, spec).eligible({owner, *remaining_standbys(view, spec)} - {target})
     return max(spec.required_standbys - len(following), 0)
 
 
-def missing_after(view: ClusterView, spec: ResourceSpec, without: int = 0) -> int:
+def missing_standbys(view: ClusterView, spec: ResourceSpec, without: int = 0) -> int:
     """Return how many standbys a running primary lacks for its commits, not counting the node `without`."""
-    if not spec.required_standbys or not primary_runs(view, spec):
+    if not spec.required_standbys or not is_primary_running(view, spec):
         return 0
-    return max(spec.required_standbys - len(counting_replicas(view, spec) - {without}), 0)
+    return max(spec.required_standbys - len(eligible_standbys(view, spec) - {without}), 0)
 
 
-def waiting_commits(view: ClusterView, spec: ResourceSpec) -> WaitingCommits | None:
+def blocked_commits(view: ClusterView, spec: ResourceSpec) -> BlockedCommits | None:
     """Return why the commits of a resource block; None if they do not."""
-    if not missing_after(view, spec):
+    if not missing_standbys(view, spec):
         return None
-    counting, up = counting_replicas(view, spec), view.authority.up()
+    counting, up = eligible_standbys(view, spec), view.authority.up()
     owner = view.assignments[spec.group].record.owner
-    absent = sorted(policy_of(view, spec).eligible(replica_nodes(view, spec)) - counting - {owner})
+    absent = sorted(durability_policy_of(view, spec).eligible(replica_nodes(view, spec)) - counting - {owner})
     steps = [f"start {node_title(view, node)}" for node in absent if node not in up]
     if coming := [node_name(view, node) for node in absent if node in up]:
         group = shlex.quote(view.groups[spec.group].record.name)
@@ -61,7 +67,7 @@ def waiting_commits(view: ClusterView, spec: ResourceSpec) -> WaitingCommits | N
     resource = shlex.quote(view.resource_name(spec))
     lower = f"allow commits with fewer replicas: quorate resource set {resource} required_standbys={len(counting)}"
     following = f"only {len(counting)}" if counting else "none"
-    return WaitingCommits(
+    return BlockedCommits(
         why=f"they need {counted(spec.required_standbys, 'replica')} (required_standbys), and have {following}",
         steps=(*steps, f"or {lower}" if steps else lower),
     )

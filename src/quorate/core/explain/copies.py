@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import health_of, instance_obstacle, working_nodes
+from quorate.core.copies import instance_health, instance_obstacle, working_nodes
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.copies import decide_instances
 from quorate.core.placement.choose import placement_violation
-from quorate.core.placement.filters import demands, rule_against
+from quorate.core.placement.filters import requirements_of, violated_constraint
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import format_reason, node_name
 from quorate.model.base import LocalValue
@@ -47,11 +47,11 @@ def describe_instances(view: ClusterView, group: GroupSpec, wall_s: float = 0.0)
     """Return the state of the instances of a cloned group."""
     state, intent, working = PlacementState(view, wall_s), view.intent(group.id), working_nodes(view, group.id)
     waits = decide_instances(state, group, DecisionTime(wall_s)).waits
-    asked = demands(state, group, runs=False, room=False)
+    asked = requirements_of(state, group, runs=False, room=False)
     is_short = len(view.instances.get(group.id, ())) < group.copies
     nodes, possible = [], 0
     for node in sorted(view.nodes):
-        instance, rule = instance_id(group.id, node), rule_against(state, group, node, asked)
+        instance, rule = instance_id(group.id, node), violated_constraint(state, group, node, asked)
         is_meant = rule is None or rule.code not in {"not_possible_owner", "label_missing"}
         possible += is_meant
         if instance in view.groups and view.owner_is_up(view.assignments[instance].record):
@@ -74,7 +74,7 @@ def describe_instances(view: ClusterView, group: GroupSpec, wall_s: float = 0.0)
 
 def _is_broken(view: ClusterView, instance: str) -> bool:
     """Return True if an instance does not work, and is not just starting or stopping."""
-    health, status = health_of(view, instance), view.group_status(view.assignments[instance].record)
+    health, status = instance_health(view, instance), view.group_status(view.assignments[instance].record)
     reports = status.resources.values() if status is not None and health != "works" else ()
     return health == "failed" or any(one.awaits_node_check or (one.awaits_check and one.failures) for one in reports)
 

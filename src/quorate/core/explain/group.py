@@ -15,33 +15,33 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_clone_instance
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.arrival import Arrival, arrival_of
-from quorate.core.explain.commits import waiting_commits
+from quorate.core.explain.commits import blocked_commits
 from quorate.core.explain.copies import describe_instances, withdrawal_text
 from quorate.core.explain.health_check import check_state_text, step_to_correct_check
 from quorate.core.explain.pending_decision import next_decisions_of
 from quorate.core.explain.remedies import (
-    end_of_maintenance,
+    step_to_end_maintenance,
     steps_to_accept_group,
     steps_to_bring_node_up,
     steps_to_get_coordinator,
     steps_to_move_away,
 )
-from quorate.core.explain.replica_remedies import steps_to_first_data, steps_without_replicas
+from quorate.core.explain.replica_remedies import steps_to_initial_data, steps_without_replicas
 from quorate.core.explain.replicas import failing_replicas
 from quorate.core.explain.resource import missing_providers, planned_restart
 from quorate.core.failover.decision import incarnation_of
 from quorate.core.failover.failback import failback_obstacles
-from quorate.core.failover.first_data import CREATING, creates_first_data, waits_for_first_data
+from quorate.core.failover.first_data import CREATING, creates_initial_data, initial_data_wait
 from quorate.core.failover.limit import failover_limit, next_failover_s, reason_to_leave, recent_failovers
 from quorate.core.failover.lost_owner import wait_after_forming
-from quorate.core.failover.on_hold import BY_SETTING
+from quorate.core.failover.on_hold import HOLD_SETTING_CODES
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.group_run.probation import on_probation
 from quorate.core.missing_types import different_versions
-from quorate.core.placement.choose import place, placement_violation
+from quorate.core.placement.choose import placement_violation, rank_nodes
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import format_reason, in_past, node_name, proof_sentence, resource_state_text
-from quorate.core.suspend_limits import obstacle
+from quorate.core.reasons import format_past_reason, format_reason, node_name, proof_sentence, resource_state_text
+from quorate.core.suspend_limits import suspend_obstacle
 from quorate.model.base import LocalValue
 from quorate.model.messages.message import with_kind
 from quorate.model.resources.copies import stored_id
@@ -104,9 +104,9 @@ class Explanation(LocalValue):
         """Return `why_not_running` without the mere consequences of a resource's failure."""
         if not any(self.resource_steps.values()):
             return self.why_not_running
-        return tuple(why for why in self.why_not_running if self.steps_against(why) or why not in self.resource_steps)
+        return tuple(why for why in self.why_not_running if self.remedies_for(why) or why not in self.resource_steps)
 
-    def steps_against(self, why: str) -> tuple[str, ...]:
+    def remedies_for(self, why: str) -> tuple[str, ...]:
         """Return the remedies for one sentence in `why_not_running`."""
         return self.resource_steps.get(why, self.what_would_help)
 
@@ -126,7 +126,7 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
         _explain_replicas(view, group, assignment, obstacles, remedies, of_owner=False)
     next_decisions = next_decisions_of(placement_state, group, decision_time)
     owner = assignment.owner if assignment else 0
-    maintenance_end = end_of_maintenance(view, group, owner, decision_time.wall_s) if obstacles else ""
+    maintenance_end = step_to_end_maintenance(view, group, owner, decision_time.wall_s) if obstacles else ""
     arrival = arrival_of(view, assignment, decision_time.when) if assignment else Arrival("", "", ())
     nodes = () if is_clone_instance(group.id) else _nodes(placement_state, group, assignment)
     best = [one for one in nodes if one.reason is not None and one.reason.code == "by_number"]
@@ -149,11 +149,11 @@ def explain_group(view: ClusterView, group_id: str, decision_time: DecisionTime)
         equally_good=tuple(sorted(one.name for one in best if not one.owner)) if any(one.owner for one in best) else (),
         why_here=_why_here(view, group, assignment, arrival, nodes) if assignment and not obstacles else (),
         why_not_running=tuple(obstacles),
-        findings=_without_repetition(*(findings or obstacles)) if obstacles else (),
+        findings=_unique(*(findings or obstacles)) if obstacles else (),
         due_now=next_decisions.decision_sentences,
         waits_for=next_decisions.waits,
-        what_would_help=_without_repetition(maintenance_end, *remedies),
-        resource_steps={why: _without_repetition(maintenance_end, *steps) for why, steps in resource_steps.items()},
+        what_would_help=_unique(maintenance_end, *remedies),
+        resource_steps={why: _unique(maintenance_end, *steps) for why, steps in resource_steps.items()},
         nodes=nodes,
         embedded_failures=_embedded_failures(view, group.id, owner),
     )
@@ -196,17 +196,17 @@ def _explain_cloned_group(view: ClusterView, group: GroupSpec, decision_time: De
         arrival=found.place,
         equally_good=(),
         why_here=(),
-        why_not_running=_without_repetition(*causes),
-        findings=_without_repetition(*causes),
+        why_not_running=_unique(*causes),
+        findings=_unique(*causes),
         due_now=next_decisions.decision_sentences,
         waits_for=next_decisions.waits,
-        what_would_help=_without_repetition(*steps),
+        what_would_help=_unique(*steps),
         resource_steps={},
         nodes=(),
     )
 
 
-def _without_repetition(*steps: str) -> tuple[str, ...]:
+def _unique(*steps: str) -> tuple[str, ...]:
     return tuple(dict.fromkeys(step for step in steps if step))
 
 
@@ -215,8 +215,8 @@ def _why_here(
 ) -> tuple[str, ...]:
     """Return what the arrival leaves out: the error, the choice of the node, and why the group does not go back."""
     known = {one.reason for one in nodes if not one.owner} | {Reason(code="node_down", node=assignment.former)}
-    earlier = "; ".join(in_past(view, reason) for reason in arrival.reasons if reason not in known)
-    return _without_repetition(
+    earlier = "; ".join(format_past_reason(view, reason) for reason in arrival.reasons if reason not in known)
+    return _unique(
         arrival.error and f"the error was: {arrival.error}",
         earlier and f"at that time, {earlier}",
         *(
@@ -240,7 +240,7 @@ def _suspension_sentence(view: ClusterView, group: GroupSpec) -> str:
             "it resumes when its node has a lease again; it is killed if another node takes it over, or after "
             f"{group.suspend_limit_s} s (suspend_limit_s)"
         )
-    why = obstacle(view, group.id) or "it has reached its suspend_limit_s, or a part of it could not be frozen"
+    why = suspend_obstacle(view, group.id) or "it has reached its suspend_limit_s, or a part of it could not be frozen"
     return f"the group was killed, and starts again when its node has a lease: {why}"
 
 
@@ -342,11 +342,11 @@ def _explain_resources(
     view, name = placement_state.view, group.name
     owner = node_name(view, assignment.owner)
     intent = view.intent(group.id)
-    if (waits_for_data := waits_for_first_data(view, assignment)) is not None:
+    if (waits_for_data := initial_data_wait(view, assignment)) is not None:
         sentences.append(format_reason(view, waits_for_data))
-        remedies += steps_to_first_data(view, group, waits_for_data)
+        remedies += steps_to_initial_data(view, group, waits_for_data)
     status = view.group_status(assignment)
-    movable = place(placement_state, group, "move", without=frozenset({assignment.owner})).best is not None
+    movable = rank_nodes(placement_state, group, "move", without=frozenset({assignment.owner})).best is not None
     for resource in view.resources_of[group.id].values():
         state = status.resources.get(resource.id) if status is not None else None
         if state is not None and state.awaits_check:
@@ -357,13 +357,13 @@ def _explain_resources(
             continue
         if state is not None and state.is_spare:
             continue
-        told, steps = _explain_resource(view, group, resource, state, placement_state.wall_s, movable=movable)
-        sentence = "; ".join(told)
+        statements, steps = _explain_resource(view, group, resource, state, placement_state.wall_s, movable=movable)
+        sentence = "; ".join(statements)
         sentences.append(sentence)
         remedies += steps
         resource_steps[sentence] = steps
         is_idle = not steps and (state is None or (state.state == "offline" and not state.detail))
-        parts[sentence] = () if is_idle else told
+        parts[sentence] = () if is_idle else statements
     if sentences and view.node_intent(assignment.owner).paused:
         sentences.append(f"{owner} is paused, so no resource starts there")
         remedies.append(
@@ -384,7 +384,7 @@ def _explain_replicas(
 ) -> None:
     """Explain the problem of the owner's replica, or the problems of all other replicas."""
     for spec in view.resources_of.get(group.id, {}).values():
-        if of_owner and (waiting := waiting_commits(view, spec)) is not None:
+        if of_owner and (waiting := blocked_commits(view, spec)) is not None:
             sentences.append(f"its commits wait: {waiting.why}")
             remedies += waiting.steps
         for node, problem in failing_replicas(view, spec):
@@ -399,7 +399,7 @@ def _steps_for_unfit_owner(placement_state: PlacementState, group: GroupSpec, ow
     why = placement_violation(placement_state, group, owner)
     if why is None or why.code not in {"unit_missing", "type_missing", "not_possible_owner", "label_missing"}:
         return []
-    placement = place(placement_state, group, "place")
+    placement = rank_nodes(placement_state, group, "place")
     return steps_to_accept_group(placement_state, group, placement.against if placement.best is None else [why])
 
 
@@ -410,7 +410,9 @@ def _explain_hold(
     if is_clone_instance(group.id):
         ends = [format_reason(placement_state.view, one) for one in assignment.reasons]
         return [*sentences, *ends], [*remedies, f"quorate group start {shlex.quote(group.name)}"]
-    if settings := [format_reason(placement_state.view, one) for one in assignment.reasons if one.code in BY_SETTING]:
+    if settings := [
+        format_reason(placement_state.view, one) for one in assignment.reasons if one.code in HOLD_SETTING_CODES
+    ]:
         return [*sentences, *settings], [*remedies, f"quorate group start {shlex.quote(group.name)}"]
     _explain_placement(placement_state, group, sentences, remedies)
     return sentences, remedies or ["nothing is needed: the group starts by itself when a node can take it"]
@@ -466,11 +468,11 @@ def _explain_resource(
     if state is not None and (why := state.withdrawn) is not None:
         repair = f"repair what the check reports: quorate node check list {shlex.quote(why.subject)}"
         return (withdrawal_text(view, resource.name, why),), (repair,) if state.awaits_node_check else ()
-    if (state is None or state.state == "offline") and creates_first_data(view, resource):
+    if (state is None or state.state == "offline") and creates_initial_data(view, resource):
         return (f"resource {resource.name} is new, and {CREATING}",), ("wait: it then starts by itself",)
-    told, it = [_resource_text(view, resource.name, resource.id, group.id, state)], resource.name
+    statements, it = [_resource_text(view, resource.name, resource.id, group.id, state)], resource.name
     if state is None:
-        return tuple(told), ()
+        return tuple(statements), ()
     start = f"quorate group start {shlex.quote(group.name)}"
     if not resource.critical:
         start = f"quorate resource start {own}"
@@ -484,21 +486,21 @@ def _explain_resource(
         elsewhere = f", or try another node: quorate group move {shlex.quote(group.name)}" if movable else ""
         steps = (f"fix the node or the settings of resource {resource.name}, then run: {start}{elsewhere}",)
     elif state.exhausted and on_probation(view, resource):
-        told.append(f"{it} is on probation: it has never worked with these settings, so they may be wrong")
+        statements.append(f"{it} is on probation: it has never worked with these settings, so they may be wrong")
         elsewhere = f", or try another node: quorate group move {shlex.quote(group.name)}" if movable else ""
         steps = (
             f"fix the error on the node or in the settings of resource {resource.name}, then run: {start}{elsewhere}",
         )
     elif state.restart_at_s:
-        told.append(f"{it} waits for {planned_restart(resource, state, wall_s)}")
+        statements.append(f"{it} waits for {planned_restart(resource, state, wall_s)}")
         steps = (f"wait for the restart, or start resource {resource.name} now: {start}",)
     elif state.exhausted or state.state == "failed":
         steps = (f"fix the error of resource {resource.name}, then run: {start}",)
     if state.retry_at_s:
-        told.append(f"the next try to start {it} is in {time_span(state.retry_at_s - wall_s)}")
+        statements.append(f"the next try to start {it} is in {time_span(state.retry_at_s - wall_s)}")
     if state.exhausted and not resource.critical:
-        told.append(f"{it} is not critical, so the group keeps running without it")
-    return tuple(told), steps
+        statements.append(f"{it} is not critical, so the group keeps running without it")
+    return tuple(statements), steps
 
 
 def _resource_text(view: ClusterView, name: str, resource: str, group: str, state: ResourceStatus | None) -> str:
@@ -533,7 +535,7 @@ def _explain_failover_limit(
     limit = failover_limit(view, group)
     recent = recent_failovers(view, group, assignment, DecisionTime(placement_state.wall_s))
     owner = assignment.owner
-    placement = place(placement_state, group, "failover", owner=owner, without=frozenset({owner}))
+    placement = rank_nodes(placement_state, group, "failover", owner=owner, without=frozenset({owner}))
     left_s = next_failover_s(view, group, assignment, DecisionTime(placement_state.wall_s)) - placement_state.wall_s
     if not limit:
         sentences.append("it does not move: its failover limit is 0")
@@ -556,7 +558,7 @@ def _explain_failover_limit(
 def _explain_placement(
     placement_state: PlacementState, group: GroupSpec, sentences: list[str], remedies: list[str]
 ) -> None:
-    view, placement = placement_state.view, place(placement_state, group, "place")
+    view, placement = placement_state.view, rank_nodes(placement_state, group, "place")
     if placement.best is not None:
         sentences.append(f"the group will start on {node_name(view, placement.best.node)}")
         return
@@ -567,7 +569,7 @@ def _explain_placement(
 
 def _nodes(placement_state: PlacementState, group: GroupSpec, assignment: Assignment | None) -> tuple[NodeRank, ...]:
     """Return, for every node, its rank as an owner of the group, or the reason why the node cannot own the group."""
-    view, placement = placement_state.view, place(placement_state, group, "place")
+    view, placement = placement_state.view, rank_nodes(placement_state, group, "place")
     ranks = {candidate.node: (rank, candidate.reason) for rank, candidate in enumerate(placement.candidates, 1)}
     owner = assignment.owner if assignment else 0
     types = {spec.type for spec in view.resources_of.get(group.id, {}).values()}

@@ -14,10 +14,10 @@ from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.arrival import arrival_of, departure_text
 from quorate.core.explain.pending_decision import next_decisions_of
 from quorate.core.explain.remedies import steps_to_bring_node_up, steps_to_move_away
-from quorate.core.membership.admission_rules import is_needed
-from quorate.core.membership.quarantine import quarantine
+from quorate.core.membership.admission_rules import overrides_quarantine
+from quorate.core.membership.quarantine import quarantine_of
 from quorate.core.membership.versions import incompatibility
-from quorate.core.placement.choose import place
+from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import format_reason, node_name, proof_sentence
 from quorate.model.base import LocalValue, replace
@@ -91,17 +91,17 @@ def explain_node(view: ClusterView, node: int, decision_time: DecisionTime) -> N
 
 
 def _hosted(
-    placement_state: PlacementState, spec: GroupSpec, now: Assignment, decision_time: DecisionTime
+    placement_state: PlacementState, spec: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> HostedGroup:
     view, next_decisions = placement_state.view, next_decisions_of(placement_state, spec, decision_time)
-    why = () if now.phase == "stop" else (arrival_of(view, now, decision_time.when).clause.partition(" ")[2],)
-    stop_sentence = (f"it is moving to {node_name(view, now.to)}",) if now.phase == "stop" else ()
+    why = () if current.phase == "stop" else (arrival_of(view, current, decision_time.when).clause.partition(" ")[2],)
+    stop_sentence = (f"it is moving to {node_name(view, current.to)}",) if current.phase == "stop" else ()
     return HostedGroup(spec.name, why, (*stop_sentence, *next_decisions.decision_sentences, *next_decisions.waits))
 
 
 def _rank_as_owner(placement_state: PlacementState, spec: GroupSpec, node: int) -> OtherGroup:
     """Return the rank of the node among the nodes that could own the group."""
-    found = place(placement_state, spec, "place")
+    found = rank_nodes(placement_state, spec, "place")
     for rank, candidate in enumerate(found.candidates, 1):
         if candidate.node == node:
             return OtherGroup(spec.name, rank, format_reason(placement_state.view, candidate.reason))
@@ -110,12 +110,12 @@ def _rank_as_owner(placement_state: PlacementState, spec: GroupSpec, node: int) 
 
 
 def _leaving_delay(
-    placement_state: PlacementState, spec: GroupSpec, now: Assignment, decision_time: DecisionTime
+    placement_state: PlacementState, spec: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> str:
     """Return what delays a group that has to leave the node."""
     view = placement_state.view
-    if now.phase == "stop":
-        status = view.group_status(now)
+    if current.phase == "stop":
+        status = view.group_status(current)
         members = view.resources_of.get(spec.id, {})
         up = [
             members[r].name
@@ -123,9 +123,9 @@ def _leaving_delay(
             if r in members and f.state in {"online", "starting", "stopping", "unable_to_stop"}
         ]
         still = f", but {listed(sorted(up))} {'has' if len(up) == 1 else 'have'} not stopped yet" if up else ""
-        return f"is moving to {node_name(view, now.to)}{still}"
+        return f"is moving to {node_name(view, current.to)}{still}"
     next_decisions = next_decisions_of(placement_state, spec, decision_time)
-    own = placement_state.barred.get(now.owner)
+    own = placement_state.barred.get(current.owner)
     if waits := [wait for wait in next_decisions.waits if own is None or wait != format_reason(view, own)]:
         return "cannot leave yet: " + "; ".join(waits)
     return "; ".join(("leaves next", *next_decisions.decision_sentences[:1]))
@@ -162,10 +162,10 @@ def _state(view: ClusterView, node: int, decision_time: DecisionTime) -> tuple[l
         sentences.append(f"the node asks for admission, but the cluster cannot admit it: {why}")
     if (
         node not in view.authority.up()
-        and (node_quarantine := quarantine(view, node, decision_time.wall_s)) is not None
+        and (node_quarantine := quarantine_of(view, node, decision_time.wall_s)) is not None
     ):
         sentences.append(f"it is in quarantine, because it failed {times(node_quarantine.failures)} within an hour")
-        if is_needed(view, node, decision_time.wall_s):
+        if overrides_quarantine(view, node, decision_time.wall_s):
             sentences.append(
                 "the quorum or a group needs the node, so the cluster admits it in spite of the quarantine"
             )
@@ -188,7 +188,7 @@ def _state_text(view: ClusterView, node: int, decision_time: DecisionTime) -> st
     """Return the phrase that follows the node's name in the first sentence about it."""
     intent, member = view.node_intent(node), view.authority.members.get(node)
     if node in view.authority.joins.keys() - view.authority.up().keys():
-        is_kept_out = quarantine(view, node, decision_time.wall_s) is not None and not is_needed(
+        is_kept_out = quarantine_of(view, node, decision_time.wall_s) is not None and not overrides_quarantine(
             view, node, decision_time.wall_s
         )
         return (

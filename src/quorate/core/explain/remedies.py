@@ -12,15 +12,15 @@ from collections.abc import Iterable
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import find_maintenance
-from quorate.core.membership.admission_rules import is_needed
+from quorate.core.membership.admission_rules import overrides_quarantine
 from quorate.core.membership.etcd_versions import installed_etcd_problems
-from quorate.core.membership.quarantine import quarantine
+from quorate.core.membership.quarantine import quarantine_of
 from quorate.core.membership.versions import incompatibility, version_to_install
-from quorate.core.network.blocked_heartbeats import are_paths_late, is_blocked_from_joining
-from quorate.core.placement.choose import place
-from quorate.core.placement.filters import Demands, demands, missing_capacity, rule_against
+from quorate.core.network.blocked_heartbeats import are_path_reports_staggered, is_blocked_from_joining
+from quorate.core.placement.choose import rank_nodes
+from quorate.core.placement.filters import Requirements, missing_capacity, requirements_of, violated_constraint
 from quorate.core.placement.state import PlacementState
-from quorate.core.quorum.outlook import quorum_status, voter_name
+from quorate.core.quorum.outlook import quorum_summary, voter_name
 from quorate.core.quorum.votes import LIGHT_VOTERS, MAX_VOTERS
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
@@ -36,7 +36,7 @@ def is_admission_refused(view: ClusterView, node: int, wall_s: float) -> bool:
     join_request = view.authority.joins.get(node)
     if join_request is not None and incompatibility(view, node, join_request.record.software):
         return True
-    return quarantine(view, node, wall_s) is not None and not is_needed(view, node, wall_s)
+    return quarantine_of(view, node, wall_s) is not None and not overrides_quarantine(view, node, wall_s)
 
 
 def runs_without_admission(view: ClusterView, node: int) -> bool:
@@ -49,7 +49,9 @@ def runs_without_admission(view: ClusterView, node: int) -> bool:
         return False
     member = view.authority.members.get(node)
     left_at = (
-        member.revision if member is not None and (member.record.proof == "released" or are_paths_late(view)) else 0
+        member.revision
+        if member is not None and (member.record.proof == "released" or are_path_reports_staggered(view))
+        else 0
     )
     return node in view.authority.joins or any(
         node in heard and view.paths[other].revision > left_at
@@ -96,7 +98,7 @@ def steps_to_accept_group(placement_state: PlacementState, group: GroupSpec, aga
 
     A node is left out if no step helps, because its obstacle clears by itself or when other groups change.
     """
-    requirements = replace(demands(placement_state, group, runs=None, room=True), allowed=None)
+    requirements = replace(requirements_of(placement_state, group, runs=None, room=True), allowed=None)
     nodes = (reason.node for reason in against if reason.code != "excluded_this_round")
     found = (_steps_on_node(placement_state, group, requirements, node) for node in nodes)
     return [", then ".join(steps) for steps in found if steps]
@@ -104,12 +106,14 @@ def steps_to_accept_group(placement_state: PlacementState, group: GroupSpec, aga
 
 def steps_to_move_away(placement_state: PlacementState, group: GroupSpec, owner: int) -> list[str]:
     """Return what would let a node other than `owner` take the group; empty if one already can."""
-    placement = place(placement_state, group, "move", without=frozenset({owner}))
+    placement = rank_nodes(placement_state, group, "move", without=frozenset({owner}))
     against = (reason for reason in placement.against if reason.node != owner)
     return steps_to_accept_group(placement_state, group, against) if placement.best is None else []
 
 
-def _steps_on_node(placement_state: PlacementState, group: GroupSpec, requirements: Demands, node: int) -> list[str]:
+def _steps_on_node(
+    placement_state: PlacementState, group: GroupSpec, requirements: Requirements, node: int
+) -> list[str]:
     """Return all steps that an operator must take before `node` can take the group."""
     view = placement_state.view
     name, intent, up = node_name(view, node), view.node_intent(node), node in view.authority.up()
@@ -126,7 +130,7 @@ def _steps_on_node(placement_state: PlacementState, group: GroupSpec, requiremen
         steps.append(
             f"add {with_kind(name)} to the possible owners of resource{'s'[: len(closed) - 1]} {' and '.join(closed)}"
         )
-    remaining_obstacle = rule_against(placement_state, group, node, requirements)
+    remaining_obstacle = violated_constraint(placement_state, group, node, requirements)
     if remaining_obstacle is None:
         return steps
     if remaining_obstacle.code in {"unit_missing", "type_missing"}:
@@ -146,7 +150,7 @@ def _steps_on_node(placement_state: PlacementState, group: GroupSpec, requiremen
     return [*steps, f"move other groups away from {with_kind(name)}, because it has too little {' and '.join(lacking)}"]
 
 
-def end_of_maintenance(view: ClusterView, group: GroupSpec, owner: int, wall_s: float) -> str:
+def step_to_end_maintenance(view: ClusterView, group: GroupSpec, owner: int, wall_s: float) -> str:
     """Return the command that ends the maintenance of the group; an empty string if the group is not in maintenance."""
     covered = find_maintenance(view, group.id, owner, wall_s)
     if covered is None:
@@ -160,7 +164,7 @@ def steps_to_restore_votes(view: ClusterView, wall_s: float, without: int = -1) 
 
     `without` is a voter that will be removed, so it need not vote again.
     """
-    now = quorum_status(view)
+    now = quorum_summary(view)
     missing = sorted(now.voters - now.up - {without, QUORUM_VOTER})
     off = _nodes_to_start(view, missing, wall_s)
     steps = [f"start {_names(view, off)}"] if off else []
@@ -182,7 +186,7 @@ def steps_to_restore_majority(view: ClusterView) -> str:
 
     Without a majority the cache is stale, so a voter may have started since it was last updated.
     """
-    now = quorum_status(view)
+    now = quorum_summary(view)
     missing = sorted(now.voters - now.up - {QUORUM_VOTER})
     steps = [f"start {_names(view, missing)}; on a node that already runs, see: quorate status"] if missing else []
     if QUORUM_VOTER in now.voters - now.up:
@@ -195,7 +199,7 @@ def steps_to_get_coordinator(view: ClusterView, wall_s: float) -> str:
 
     Nodes that ask to be admitted take part when the nodes choose a coordinator.
     """
-    now = quorum_status(view)
+    now = quorum_summary(view)
     running = now.up | (now.voters & view.authority.joins.keys())
     if len(running) < now.needed and (steps := steps_to_restore_votes(view, wall_s)):
         return steps

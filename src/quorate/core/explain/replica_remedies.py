@@ -13,7 +13,7 @@ from quorate.core.failover.replica_answers import (
     replica_statuses,
 )
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
-from quorate.core.placement.replicas import policy_of
+from quorate.core.placement.replicas import durability_policy_of
 from quorate.core.reasons import node_name, node_title
 from quorate.core.replication.choice import missing_reports, without_never_primary
 from quorate.model.resources.database_jobs import DATABASE_TYPE
@@ -21,7 +21,7 @@ from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 
 
-def steps_to_first_data(view: ClusterView, group: GroupSpec, why: Reason) -> list[str]:
+def steps_to_initial_data(view: ClusterView, group: GroupSpec, why: Reason) -> list[str]:
     """Return the steps for a new replicated resource that cannot be initialized, for the reason `why`."""
     if why.code == "data_exist":
         return [f"let the group begin there: quorate group move {group.name!r} --to {node_name(view, why.node)}"]
@@ -50,7 +50,7 @@ def steps_without_replicas(view: ClusterView, group: GroupSpec, assignment: Assi
             steps.append(f"if the data still exist on {name}, mount their disk or put their directory back")
         elif node in up:
             steps.append(f"wait for the replica on {name}, or see /var/log/quorate/service.log there")
-    if without_never_primary(found.record, found.positions, policy_of(view, found.spec)):
+    if without_never_primary(found.record, found.positions, durability_policy_of(view, found.spec)):
         return steps + _steps_to_accept_loss(view, group, found)
     if found.positions:
         allow = f"quorate resource set {view.resource_name(found.spec)!r} never_primary_nodes="

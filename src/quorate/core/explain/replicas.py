@@ -7,15 +7,15 @@ durability records say which of them must have a change before it is acknowledge
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.explain.commits import counting_replicas, missing_after, waiting_commits
+from quorate.core.explain.commits import blocked_commits, eligible_standbys, missing_standbys
 from quorate.core.failover.replica_answers import replica_reports, replica_statuses, replicated_resource
 from quorate.core.placement.replicas import (
+    durability_policy_of,
     has_replica,
+    is_primary_running,
     is_stalled,
-    policy_of,
-    primary_runs,
+    primary_status,
     replica_obstacle,
-    report_of_primary,
 )
 from quorate.core.reasons import node_name, node_title
 from quorate.model.base import LocalValue
@@ -32,7 +32,7 @@ from quorate.model.resources.workload import Assignment, ResourceSpec
 from quorate.model.shown_text import listed
 
 
-class DescribedReplica(LocalValue, kw_only=True):
+class ReplicaDescription(LocalValue, kw_only=True):
     """The replica on one node."""
 
     node: str
@@ -45,7 +45,7 @@ class DescribedReplica(LocalValue, kw_only=True):
     """The changes that wait for a restart of the replica."""
 
 
-class DescribedReplicas(LocalValue, kw_only=True):
+class ReplicationDescription(LocalValue, kw_only=True):
     """The replicas of one resource."""
 
     resource: str
@@ -53,25 +53,25 @@ class DescribedReplicas(LocalValue, kw_only=True):
     """Says which nodes have a change before it is acknowledged."""
     commits_wait: bool
     backups: BackupTimes | None
-    replicas: tuple[DescribedReplica, ...]
+    replicas: tuple[ReplicaDescription, ...]
     """One entry for each node that can have a replica."""
 
 
-def describe_replicas(view: ClusterView, group: str) -> DescribedReplicas | None:
+def describe_replicas(view: ClusterView, group: str) -> ReplicationDescription | None:
     """Describe the replicas of a group. Return None if nothing is replicated, or if there are no data yet."""
     spec, known = replicated_resource(view, group), view.assignments.get(group)
     record = view.replication.get(spec.id) if spec is not None else None
     if spec is None or known is None or record is None or not record.record.durability:
         return None
-    now = known.record
+    current = known.record
     nodes = [node for node in sorted(view.nodes) if has_replica(view, spec, node)]
     statuses, stalls = replica_statuses(view, spec.id), dict(stalled_replicas(view, spec))
-    lags = statuses[now.owner].details.lags if now.owner in statuses and primary_runs(view, spec) else {}
+    lags = statuses[current.owner].details.lags if current.owner in statuses and is_primary_running(view, spec) else {}
 
-    def describe(node: int) -> DescribedReplica:
+    def describe(node: int) -> ReplicaDescription:
         name, details = node_name(view, node), statuses[node].details if node in statuses else NO_DETAILS
-        role = _role(view, spec, now, record.record, node)
-        return DescribedReplica(
+        role = _role(view, spec, current, record.record, node)
+        return ReplicaDescription(
             node=name,
             role="stalled" if node in stalls and role != "incomplete" else role,
             lag=lags.get(name) if role not in {"primary", "incomplete"} else None,
@@ -79,12 +79,12 @@ def describe_replicas(view: ClusterView, group: str) -> DescribedReplicas | None
             pending=details.pending,
         )
 
-    return DescribedReplicas(
+    return ReplicationDescription(
         resource=spec.name,
-        acknowledged=_acknowledged(view, spec, now, record.record.durability[-1].setting),
-        commits_wait=waiting_commits(view, spec) is not None,
+        acknowledged=_acknowledged(view, spec, current, record.record.durability[-1].setting),
+        commits_wait=blocked_commits(view, spec) is not None,
         backups=next(
-            filter(None, (statuses[node].details.backups for node in (now.owner, *nodes) if node in statuses)), None
+            filter(None, (statuses[node].details.backups for node in (current.owner, *nodes) if node in statuses)), None
         ),
         replicas=tuple(map(describe, nodes)),
     )
@@ -110,7 +110,7 @@ def backup_problems(view: ClusterView, group: str) -> dict[str, list[str]]:
 def stalled_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[int, str], ...]:
     """Return each node whose replica makes no progress although the primary runs, with the reason."""
     assignment = view.assignments.get(spec.group)
-    if assignment is None or not primary_runs(view, spec):
+    if assignment is None or not is_primary_running(view, spec):
         return ()
     return tuple(
         (node, status.problem or status.details.stall)
@@ -136,7 +136,7 @@ def lagging_replicas(view: ClusterView, spec: ResourceSpec) -> tuple[tuple[str, 
     return tuple((one.node, one.lag) for one in moving if one.lag is not None and one.lag.is_large)
 
 
-def copying_nodes(view: ClusterView, group: str) -> list[int]:
+def catching_up_nodes(view: ClusterView, group: str) -> list[int]:
     """Return the nodes that could take over a running group as soon as their replicas have caught up."""
     spec, known = replicated_resource(view, group), view.assignments.get(group)
     if spec is None or known is None or known.record.phase != "run":
@@ -146,34 +146,36 @@ def copying_nodes(view: ClusterView, group: str) -> list[int]:
     return [why.node for why in obstacles if why is not None and why.code in {"replica_incomplete", "replica_behind"}]
 
 
-def _role(view: ClusterView, spec: ResourceSpec, now: Assignment, record: ReplicationRecord, node: int) -> ReplicaRole:
+def _role(
+    view: ClusterView, spec: ResourceSpec, current: Assignment, record: ReplicationRecord, node: int
+) -> ReplicaRole:
     if node not in view.authority.up():
         return "node_down"
     status = view.replicas.get(spec.id, {}).get(node)
     latest = record.durability[-1]
-    if node == latest.primary == now.owner and now.phase != "choose":
+    if node == latest.primary == current.owner and current.phase != "choose":
         return "primary"
     if status is None or not status.record.complete or status.record.data != record.data or node in record.incomplete:
         return "incomplete"
-    if now.phase == "choose":
-        found = replica_reports(view, now)
+    if current.phase == "choose":
+        found = replica_reports(view, current)
         return "answered" if found is not None and node in found.positions else "silent"
-    if not policy_of(view, spec).eligible({node}):
-        primary = report_of_primary(view, spec)
+    if not durability_policy_of(view, spec).eligible({node}):
+        primary = primary_status(view, spec)
         return "asynchronous" if primary is not None and node in primary.followers else "catching_up"
-    if missing_after(view, spec) and node not in counting_replicas(view, spec):
+    if missing_standbys(view, spec) and node not in eligible_standbys(view, spec):
         return "catching_up"  # it stays in the synchronous set while commits wait for it
     # While an older record counts, an acknowledged change can be only on the nodes that this record names.
     return "complete" if all(node in one.setting.members for one in record.durability) else "catching_up"
 
 
-def _acknowledged(view: ClusterView, spec: ResourceSpec, now: Assignment, setting: Setting) -> str:
-    if now.phase == "choose":
+def _acknowledged(view: ClusterView, spec: ResourceSpec, current: Assignment, setting: Setting) -> str:
+    if current.phase == "choose":
         return "the cluster is choosing a primary, so no change is accepted"
     if spec.type.startswith(AGENT_TYPES):
         return "an OCF agent replicates the changes, so they are only as safe as this agent makes them"
-    owner = node_title(view, now.owner)
-    if waiting_commits(view, spec) is not None or len(setting.members) < setting.copies:
+    owner = node_title(view, current.owner)
+    if blocked_commits(view, spec) is not None or len(setting.members) < setting.copies:
         return "no change is acknowledged until enough replicas follow the primary"
     if not setting.copies:
         return f"the primary works alone: only {owner} has every change"
@@ -182,5 +184,5 @@ def _acknowledged(view: ClusterView, spec: ResourceSpec, now: Assignment, settin
     names = [node_name(view, node) for node in setting.members]
     others = listed(names) if len(names) == setting.copies else f"{setting.copies} of {', '.join(names)}"
     promise = f"each change is on {owner} and on {others} before it is acknowledged"
-    problem = dict(failing_replicas(view, spec)).get(now.owner)
+    problem = dict(failing_replicas(view, spec)).get(current.owner)
     return f"{promise}, but the primary has a problem: {problem}" if problem else promise

@@ -13,8 +13,8 @@ from quorate.core.explain.health_check import check_state_text, check_warnings, 
 from quorate.core.explain.pending_decision import start_wait
 from quorate.core.failover.limit import next_failover_s
 from quorate.core.group_run.probation import proven_anywhere
-from quorate.core.group_run.resource_maintenance import maintained
-from quorate.core.group_run.restart_policy import retry_pause_s
+from quorate.core.group_run.resource_maintenance import resources_in_maintenance
+from quorate.core.group_run.restart_policy import retry_backoff_s
 from quorate.core.missing_types import different_versions
 from quorate.core.reasons import node_name
 from quorate.model.base import LocalValue
@@ -59,14 +59,14 @@ def missing_providers(view: ClusterView, resource: ResourceSpec, status: GroupSt
 def explain_resource(view: ClusterView, resource: ResourceSpec, decision_time: DecisionTime) -> ResourceExplanation:
     """Explain why the resource is in its state, what it waits for, and what happens if it fails again."""
     known = view.assignments.get(resource.group)
-    now = known.record if known is not None else None
-    status = _last_report(view, now) if now is not None else None
+    current = known.record if known is not None else None
+    status = _last_report(view, current) if current is not None else None
     state = status.resources.get(resource.id) if status is not None else None
     group = view.groups[resource.group].record.name if resource.group in view.groups else resource.group
     wanted = should_be_online(resource, view.intent(resource.group))
     remedies: list[str] = []
-    why = _why(view, resource, group, now, state, remedies, wanted=wanted)
-    maintenance = maintained(view, resource.group, decision_time.wall_s).get(resource.id)
+    why = _why(view, resource, group, current, state, remedies, wanted=wanted)
+    maintenance = resources_in_maintenance(view, resource.group, decision_time.wall_s).get(resource.id)
     if maintenance is not None:
         why.append(_in_maintenance(maintenance, decision_time))
         remedies.append(
@@ -80,17 +80,17 @@ def explain_resource(view: ClusterView, resource: ResourceSpec, decision_time: D
         group,
         state.detail if state is not None else "",
         tuple(why),
-        tuple(_waits(view, resource, now, status, decision_time, remedies, wanted=wanted)),
+        tuple(_waits(view, resource, current, status, decision_time, remedies, wanted=wanted)),
         tuple(_if_it_fails(view, resource, state, decision_time)),
         tuple(_failures(view, resource, state.detail if state is not None else "")),
         tuple(dict.fromkeys(remedies)),
     )
 
 
-def _last_report(view: ClusterView, now: Assignment) -> GroupStatus | None:
+def _last_report(view: ClusterView, current: Assignment) -> GroupStatus | None:
     """Return the owner's last status of the group if the owner is up, even from before the *stop* assignment."""
-    known = view.facts.get((now.owner, now.group))
-    is_valid = known is not None and known.record.incarnation == now.incarnation and view.owner_is_up(now)
+    known = view.facts.get((current.owner, current.group))
+    is_valid = known is not None and known.record.incarnation == current.incarnation and view.owner_is_up(current)
     return known.record if known is not None and is_valid else None
 
 
@@ -98,7 +98,7 @@ def _why(
     view: ClusterView,
     resource: ResourceSpec,
     group: str,
-    now: Assignment | None,
+    current: Assignment | None,
     state: ResourceStatus | None,
     remedies: list[str],
     *,
@@ -106,15 +106,15 @@ def _why(
 ) -> list[str]:
     own = view.intent(resource.group).own_states.get(resource.id)
     sentences = [] if wanted else ["it is stopped on request" if own is not None else "its group is stopped"]
-    if now is None:
+    if current is None:
         return [*sentences, "its group has no node"]
-    if not view.owner_is_up(now):
-        sentences.append(f"its group has lost its node {node_name(view, now.owner)}")
+    if not view.owner_is_up(current):
+        sentences.append(f"its group has lost its node {node_name(view, current.owner)}")
         remedies.append(f"see what the group waits for: quorate explain group {shlex.quote(group)}")
-    elif now.owner in view.lapsed_nodes:
+    elif current.owner in view.lapsed_nodes:
         sentences.append("its node has no lease")
     elif state is None:
-        sentences.append(f"{node_name(view, now.owner)} has not reported its state yet")
+        sentences.append(f"{node_name(view, current.owner)} has not reported its state yet")
     elif state.state in {"cannot_here", "cannot_anywhere"}:
         sentences.append("it cannot run on " + ("this node" if state.state == "cannot_here" else "any node"))
     if state is not None and (words := check_state_text(resource, state)):
@@ -158,7 +158,7 @@ def _in_maintenance(maintenance: ResourceMaintenance, decision_time: DecisionTim
 def _waits(
     view: ClusterView,
     resource: ResourceSpec,
-    now: Assignment | None,
+    current: Assignment | None,
     status: GroupStatus | None,
     decision_time: DecisionTime,
     remedies: list[str],
@@ -167,15 +167,15 @@ def _waits(
 ) -> list[str]:
     """Return what prevents the resource from reaching its desired state."""
     state = status.resources.get(resource.id) if status is not None else None
-    if now is not None and now.is_moving:
-        return ["its group is moving" + (f" to {node_name(view, now.to)}" if now.to else "")]
-    if not wanted or now is None or not view.owner_is_up(now):
+    if current is not None and current.is_moving:
+        return ["its group is moving" + (f" to {node_name(view, current.to)}" if current.to else "")]
+    if not wanted or current is None or not view.owner_is_up(current):
         return []
     if state is not None and (state.state == "online" or state.is_spare):
         return []
     sentences: list[str] = []
-    owner = node_name(view, now.owner)
-    if now.phase == "hold":
+    owner = node_name(view, current.owner)
+    if current.phase == "hold":
         remedies.append(
             f"find the reason: quorate explain group {shlex.quote(view.groups[resource.group].record.name)}"
         )
@@ -185,7 +185,7 @@ def _waits(
     missing = missing_providers(view, resource, status)
     if missing:
         sentences.append(f"it depends on {missing}, which is not online")
-    if view.node_intent(now.owner).paused:
+    if view.node_intent(current.owner).paused:
         sentences.append(f"{owner} is paused, so no resource starts there")
         remedies.append(f"quorate node resume {owner}")
     start = start_wait(view, view.groups[resource.group].record, decision_time.wall_s)
@@ -232,7 +232,7 @@ def _if_it_fails(
     elif resource.restart_action == 1:
         sentences.append("the group stays, because the restart_action of the resource allows no failover")
     if resource.restart_action and resource.retry_period_on_failure_ms != NEVER_MS:
-        first_s, max_s = retry_pause_s(resource, 0), resource.retry_period_on_failure_ms / 1000
+        first_s, max_s = retry_backoff_s(resource, 0), resource.retry_period_on_failure_ms / 1000
         first, maximum = time_span(first_s), time_span(max_s)
         pauses = f"after {first}, and in the end every {maximum}" if first_s < max_s else f"every {maximum}"
         sentences.append(f"while it is down, the cluster tries again {pauses}")
@@ -240,8 +240,8 @@ def _if_it_fails(
 
 
 def _next_failover(view: ClusterView, group: str, time: DecisionTime) -> str:
-    spec, now = view.groups.get(group), view.assignments.get(group)
-    left_s = next_failover_s(view, spec.record, now.record, time) - time.wall_s if spec and now else 0.0
+    spec, current = view.groups.get(group), view.assignments.get(group)
+    left_s = next_failover_s(view, spec.record, current.record, time) - time.wall_s if spec and current else 0.0
     if left_s == math.inf:
         return "the group stays, because it has reached its failover limit"
     if left_s > 0:
@@ -249,18 +249,18 @@ def _next_failover(view: ClusterView, group: str, time: DecisionTime) -> str:
     return "after that, the group moves to another node, if one can take it"
 
 
-def _failures(view: ClusterView, resource: ResourceSpec, told: str) -> list[str]:
-    """Return the failures of the resource that each node has recorded. `told` is an error that was already shown."""
+def _failures(view: ClusterView, resource: ResourceSpec, shown_error: str) -> list[str]:
+    """Return the failures of the resource that each node has recorded. `shown_error` is an error that was already shown."""
     sentences: list[str] = []
-    now = view.assignments.get(resource.group)
-    stay = " during its last stay" if now is not None and len(now.record.failovers) >= len(view.nodes) else ""
-    for node, report in view.reports_about(resource.group):
+    current = view.assignments.get(resource.group)
+    stay = " during its last stay" if current is not None and len(current.record.failovers) >= len(view.nodes) else ""
+    for node, report in view.group_statuses(resource.group):
         state = report.resources.get(resource.id)
         if state is None or not (state.failures or state.last_failure):
             continue
         is_counted = state.failures and report.clear_failures == view.intent(resource.group).clear_failures
         count = counted(state.failures, "failure") + stay if is_counted else "earlier failures"
-        error = ", with the same error" if state.last_failure == told else f", last error: {state.last_failure}"
+        error = ", with the same error" if state.last_failure == shown_error else f", last error: {state.last_failure}"
         sentences.append(f"{count} on {node_name(view, node)}{error if state.last_failure else ''}")
-        told = state.last_failure or told
+        shown_error = state.last_failure or shown_error
     return sentences

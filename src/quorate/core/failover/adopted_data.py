@@ -10,13 +10,17 @@ from quorate.core.placement.state import PlacementState
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 
 
-def go_to_adopted_data(
-    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+def move_to_adopted_data(
+    placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Wait until the chosen node has adopted its data, then move the group there. No other node could start it."""
     spec = replicated_resource(placement_state.view, group.id)
     known = placement_state.view.replication.get(spec.id) if spec is not None else None
-    if spec is None or known is None or (known.record.adoption is None and now.owner not in known.record.incomplete):
+    if (
+        spec is None
+        or known is None
+        or (known.record.adoption is None and current.owner not in known.record.incomplete)
+    ):
         return None
     node = known.record.durability[-1].primary
     if known.record.adoption is not None:
@@ -29,4 +33,4 @@ def go_to_adopted_data(
     )
     if against is not None:
         return DecisionResult(waits=(why, against))
-    return assignment_result(stop_assignment(now, node, "data_found", (why,), decision_time), now.owner, node)
+    return assignment_result(stop_assignment(current, node, "data_found", (why,), decision_time), current.owner, node)

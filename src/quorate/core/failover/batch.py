@@ -59,9 +59,9 @@ def decide_batch(
             if decision.removes:
                 placement_state.occupancy.put(other, None)
             else:
-                placement_state.decided(view.groups[stored_id(other)].record, decision.assignment)
+                placement_state.apply_assignment(view.groups[stored_id(other)].record, decision.assignment)
         if result.room_on_node:
-            placement_state.reserve_room(view.groups[group].record, result.room_on_node)
+            placement_state.reserve_capacity(view.groups[group].record, result.room_on_node)
     return Batch(tuple(made.values()), results, frozenset(postponed))
 
 

@@ -15,7 +15,7 @@ from quorate.core.checks import check_rank
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import Decision, DecisionResult, incarnation_of, stop_assignment
 from quorate.core.failover.limit import next_try_s
-from quorate.core.failover.maintenance import in_maintenance
+from quorate.core.failover.maintenance import maintenance_reason
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
 from quorate.model.base import replace
@@ -26,35 +26,35 @@ Leave = Callable[[GroupSpec, frozenset[int]], DecisionResult | None]
 """Decides whether a group leaves its owner. The second argument is the set of excluded nodes."""
 
 
-def with_companions(
-    state: PlacementState, group: GroupSpec, now: Assignment, time: DecisionTime, leave: Leave, *, is_down: bool
+def move_with_companions(
+    state: PlacementState, group: GroupSpec, current: Assignment, time: DecisionTime, leave: Leave, *, is_down: bool
 ) -> DecisionResult | None:
     """Return the result of `leave`, plus the moves of the groups that must be colocated with this one.
 
     A group that still serves (`is_down` is False) goes to no node that is worse for a companion. Otherwise that
     companion would pull it back.
     """
-    view, bound = state.view, _bound_groups(state, group, now.owner)
+    view, bound = state.view, _bound_groups(state, group, current.owner)
     if not bound:
         return leave(group, frozenset())
-    closed = frozenset(
+    excluded = frozenset(
         node
-        for node in state.able
+        for node in state.available
         for other in bound
         if placement_violation(state, other, node) or not (is_down or _is_as_good(state, other, node, time))
     )
     demand = sum((Counter(other.demand) for other in bound), Counter(group.demand))
-    result = leave(replace(group, affinity_enforced=False, demand=dict(demand)), closed)
+    result = leave(replace(group, affinity_enforced=False, demand=dict(demand)), excluded)
     if result is None or not result.decisions:  # a companion's change alone does not re-evaluate this group
         waiting = result or DecisionResult()
         due_s = min(waiting.next_check_s or math.inf, time.wall_s + RECHECK_S)
-        return replace(waiting, next_check_s=due_s) if closed else result
+        return replace(waiting, next_check_s=due_s) if excluded else result
     to, decisions = result.decisions[0].assignment.to, list(result.decisions)
     for other in bound:
         own = view.assignments[other.id].record
-        why = Reason(code="companions_elsewhere", node=now.owner, subject=", ".join(other.affinity_class_names))
+        why = Reason(code="companions_elsewhere", node=current.owner, subject=", ".join(other.affinity_class_names))
         made = replace(stop_assignment(own, to, "followed", (why,), time), no_failback_to=own.no_failback_to)
-        decisions.append(Decision(made, guarded_nodes=(now.owner, to)))
+        decisions.append(Decision(made, guarded_nodes=(current.owner, to)))
     return DecisionResult(tuple(decisions))
 
 
@@ -69,19 +69,21 @@ def _bound_groups(state: PlacementState, group: GroupSpec, owner: int) -> list[G
         names = set(map(str.casefold, one.affinity_class_names))
         found += [o for o in others if names & set(map(str.casefold, o.affinity_class_names)) and o not in found]
     bound = [one for one in found[1:] if view.assignments[one.id].record.phase != "hold"]
-    return [replace(one, affinity_enforced=False) for one in bound] if all(_follows(state, o) for o in bound) else []
+    return [replace(one, affinity_enforced=False) for one in bound] if all(_can_follow(state, o) for o in bound) else []
 
 
-def _follows(state: PlacementState, group: GroupSpec) -> bool:
-    now = state.view.assignments[group.id].record
-    status = state.view.group_status(now)
+def _can_follow(state: PlacementState, group: GroupSpec) -> bool:
+    current = state.view.assignments[group.id].record
+    status = state.view.group_status(current)
     is_locked = status is not None and any(one.flags.locked for one in status.resources.values())
-    stays = is_locked or group.locked_from_moving or in_maintenance(state.view, group.id, now.owner, state.wall_s)
-    return group.affinity_enforced and now.phase == "run" and state.view.owner_is_up(now) and not stays
+    stays = (
+        is_locked or group.locked_from_moving or maintenance_reason(state.view, group.id, current.owner, state.wall_s)
+    )
+    return group.affinity_enforced and current.phase == "run" and state.view.owner_is_up(current) and not stays
 
 
 def _is_as_good(state: PlacementState, group: GroupSpec, node: int, time: DecisionTime) -> bool:
-    view, now = state.view, state.view.assignments[group.id].record
-    has_failed = Reason(code="failed_there", node=node, detail=incarnation_of(view, node)) in now.no_failback_to
-    pauses = has_failed and time.wall_s < next_try_s(view, group, now, time)
-    return not pauses and check_rank(view, group, node) <= check_rank(view, group, now.owner)
+    view, current = state.view, state.view.assignments[group.id].record
+    has_failed = Reason(code="failed_there", node=node, detail=incarnation_of(view, node)) in current.no_failback_to
+    pauses = has_failed and time.wall_s < next_try_s(view, group, current, time)
+    return not pauses and check_rank(view, group, node) <= check_rank(view, group, current.owner)

@@ -20,8 +20,8 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_clone_instance
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover import failback as returning
-from quorate.core.failover.adopted_data import go_to_adopted_data
-from quorate.core.failover.companions import with_companions
+from quorate.core.failover.adopted_data import move_to_adopted_data
+from quorate.core.failover.companions import move_with_companions
 from quorate.core.failover.copies import decide_instances, follow_instances
 from quorate.core.failover.decision import (
     NO_CHANGE,
@@ -31,11 +31,17 @@ from quorate.core.failover.decision import (
     run_assignment,
     stop_assignment,
 )
-from quorate.core.failover.failed_check import leave_failing_node, would_leave
-from quorate.core.failover.first_data import go_to_first_data
-from quorate.core.failover.limit import PAUSES_KEPT, failover_limit, next_failover_s, reason_to_leave, recent_failovers
-from quorate.core.failover.lost_owner import after_loss
-from quorate.core.failover.maintenance import in_maintenance, maintenance_end_s
+from quorate.core.failover.failed_check import failed_check_on, leave_failing_node
+from quorate.core.failover.first_data import move_to_initial_data
+from quorate.core.failover.limit import (
+    MAX_BACKOFF_STEPS,
+    failover_limit,
+    next_failover_s,
+    reason_to_leave,
+    recent_failovers,
+)
+from quorate.core.failover.lost_owner import decide_after_loss
+from quorate.core.failover.maintenance import maintenance_end_s, maintenance_reason
 from quorate.core.failover.moves import (
     cancel_move,
     decide_move,
@@ -43,11 +49,16 @@ from quorate.core.failover.moves import (
     leave_unfit_owner,
     return_after_failed_move,
 )
-from quorate.core.failover.on_hold import on_hold, without_room
-from quorate.core.failover.primary import choose_before_run, choose_primary, leave_lost_data, leave_never_primary
+from quorate.core.failover.on_hold import decide_on_hold, hold_or_preempt
+from quorate.core.failover.primary import (
+    choose_primary,
+    insert_choose_phase,
+    leave_never_primary_node,
+    leave_node_with_lost_data,
+)
 from quorate.core.fencing.required_proof import missing_proof
-from quorate.core.placement.choose import choose, placement_violation
-from quorate.core.placement.ranking import Mode
+from quorate.core.placement.choose import choose_node, placement_violation
+from quorate.core.placement.ranking import PlacementMode
 from quorate.core.placement.readers import has_primary, reads_replicas
 from quorate.core.placement.state import PlacementState
 from quorate.model.base import replace
@@ -66,61 +77,63 @@ def decide(placement_state: PlacementState, group: GroupSpec, decision_time: Dec
     if known.record.phase == "choose":
         return choose_primary(placement_state, group, known.record, decision_time)
     result = _decide_placed_group(placement_state, group, known.record, decision_time)
-    return choose_before_run(placement_state.view, group, known.record, result)
+    return insert_choose_phase(placement_state.view, group, known.record, result)
 
 
 def _decide_placed_group(
-    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+    placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult:
     view = placement_state.view
-    off = in_maintenance(view, group.id, now.owner, decision_time.wall_s)
+    off = maintenance_reason(view, group.id, current.owner, decision_time.wall_s)
     maintenance_wait = None
     if off is not None:
-        end_s = maintenance_end_s(view, group.id, now.owner, decision_time.wall_s)
+        end_s = maintenance_end_s(view, group.id, current.owner, decision_time.wall_s)
         maintenance_wait = DecisionResult(waits=(off,), next_check_s=end_s)
-    if not view.owner_is_up(now):
+    if not view.owner_is_up(current):
         if missing_proof(view, group.id) is not None:
             return NO_CHANGE  # the proof is too weak: part of the group may still run on the lost owner (design §4)
-        return maintenance_wait or after_loss(placement_state, group, now, decision_time)
-    status = view.group_status(now)
-    if now.phase == "stop":
-        return _decide_stopping_group(placement_state, group, now, status, decision_time)
-    found = _decide_requested_leave(placement_state, group, now, decision_time) or maintenance_wait
+        return maintenance_wait or decide_after_loss(placement_state, group, current, decision_time)
+    status = view.group_status(current)
+    if current.phase == "stop":
+        return _decide_stopping_group(placement_state, group, current, status, decision_time)
+    found = _decide_requested_leave(placement_state, group, current, decision_time) or maintenance_wait
     if found is not None:
         return found
-    if now.phase == "hold":
-        return on_hold(placement_state, group, now, status, decision_time)
+    if current.phase == "hold":
+        return decide_on_hold(placement_state, group, current, status, decision_time)
     for leave in (
-        go_to_adopted_data,
+        move_to_adopted_data,
         return_after_failed_move,
-        go_to_first_data,
-        leave_lost_data,
+        move_to_initial_data,
+        leave_node_with_lost_data,
         leave_unfit_owner,
-        leave_never_primary,
+        leave_never_primary_node,
     ):
-        if (found := leave(placement_state, group, now, decision_time)) is not None:
+        if (found := leave(placement_state, group, current, decision_time)) is not None:
             return found
     if (why := reason_to_leave(status, view.intent(group.id))) is not None:
-        fail_over = partial(_fail_over, placement_state, now, why, decision_time)
-        return with_companions(placement_state, group, now, decision_time, fail_over, is_down=True) or NO_CHANGE
-    may_follow = group.needs_copy_of and _locked(view, group, status) is None
-    if may_follow and (found := follow_instances(placement_state, group, now, decision_time)) is not None:
+        fail_over = partial(_fail_over, placement_state, current, why, decision_time)
+        return (
+            move_with_companions(placement_state, group, current, decision_time, fail_over, is_down=True) or NO_CHANGE
+        )
+    may_follow = group.needs_copy_of and _resource_lock(view, group, status) is None
+    if may_follow and (found := follow_instances(placement_state, group, current, decision_time)) is not None:
         return found
     if status is None or not is_as_desired(view.resources_of.get(group.id, {}).values(), view.intent(group.id), status):
         return NO_CHANGE
-    if now.returns_to or now.failed_starts:
-        return finish_successful_move(now)
-    if not wants_online(view.intent(group.id)) or _locked(view, group, status) is not None:
+    if current.returns_to or current.failed_starts:
+        return finish_successful_move(current)
+    if not wants_online(view.intent(group.id)) or _resource_lock(view, group, status) is not None:
         return NO_CHANGE
     return (
-        leave_failing_node(placement_state, group, now, decision_time)
-        or _follow_others(placement_state, group, now, decision_time)
-        or returning.failback(placement_state, group, now, decision_time)
+        leave_failing_node(placement_state, group, current, decision_time)
+        or _follow_others(placement_state, group, current, decision_time)
+        or returning.decide_failback(placement_state, group, current, decision_time)
     )
 
 
 def _follow_others(
-    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+    placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Move a group whose placement depends on other groups, if those have moved.
 
@@ -131,12 +144,12 @@ def _follow_others(
     reads = reads_replicas(placement_state.view, group)
     if not (group.affinity_enforced or reads) or group.locked_from_moving:
         return None
-    found = placement_violation(placement_state, group, now.owner)
-    if found is None and reads and has_primary(placement_state.view, group, now.owner):
-        found = Reason(code="beside_primary", node=now.owner, subject=group.reads_from)
+    found = placement_violation(placement_state, group, current.owner)
+    if found is None and reads and has_primary(placement_state.view, group, current.owner):
+        found = Reason(code="beside_primary", node=current.owner, subject=group.reads_from)
     if found is None or found.code not in {"companions_elsewhere", "no_replica_to_read", "beside_primary"}:
         return None
-    best, against = choose(placement_state, group, "move", owner=now.owner, without=frozenset({now.owner}))
+    best, against = choose_node(placement_state, group, "move", owner=current.owner, without=frozenset({current.owner}))
     if found.code == "beside_primary" and (best is None or check_obstacle(placement_state.view, group, best.node)):
         return None  # it may stay there
     if best is None:
@@ -144,7 +157,7 @@ def _follow_others(
             waits=(found, Reason(code="nowhere_to_go"), *(other for other in against if other != found))
         )
     return assignment_result(
-        stop_assignment(now, best.node, "followed", (found, best.reason), decision_time), now.owner, best.node
+        stop_assignment(current, best.node, "followed", (found, best.reason), decision_time), current.owner, best.node
     )
 
 
@@ -153,12 +166,12 @@ def _place_new_group(placement_state: PlacementState, group: GroupSpec, decision
 
     If no node can run the group now, it is put on hold on a node that may own it.
     """
-    best, against = choose(placement_state, group, "place")
+    best, against = choose_node(placement_state, group, "place")
     if best is not None:
         return assignment_result(
             first_assignment(placement_state.view, group, best.node, (best.reason,), decision_time), best.node
         )
-    hold_candidate, _ = choose(placement_state, group, "place", runs=False)
+    hold_candidate, _ = choose_node(placement_state, group, "place", runs=False)
     if hold_candidate is None:
         return DecisionResult((), against)
     return assignment_result(
@@ -167,7 +180,7 @@ def _place_new_group(placement_state: PlacementState, group: GroupSpec, decision
     )
 
 
-def _locked(view: ClusterView, group: GroupSpec, status: GroupStatus | None) -> Reason | None:
+def _resource_lock(view: ClusterView, group: GroupSpec, status: GroupStatus | None) -> Reason | None:
     """Return the reason if a resource has locked its group against moves and stops (behaviours 03 §14.1).
 
     A lock protects work such as a backup. It does not prevent a failover after a failure.
@@ -183,31 +196,39 @@ def _locked(view: ClusterView, group: GroupSpec, status: GroupStatus | None) -> 
 def _decide_stopping_group(
     placement_state: PlacementState,
     group: GroupSpec,
-    now: Assignment,
+    current: Assignment,
     status: GroupStatus | None,
     decision_time: DecisionTime,
 ) -> DecisionResult:
     """Decide whether a group that is stopping on its old owner can run on its new owner now."""
     view = placement_state.view
     move = view.intent(group.id).move
-    if move is not None and move.cancels and now.cause == "moved":
-        return cancel_move(placement_state, now, move, decision_time)
+    if move is not None and move.cancels and current.cause == "moved":
+        return cancel_move(placement_state, current, move, decision_time)
     # Until the old owner reports the stop, starting the group elsewhere could run it twice (split brain).
     if status is None or not status.stopped:
         return NO_CHANGE
-    node, reasons = now.to, now.reasons
+    node, reasons = current.to, current.reasons
     found = placement_violation(placement_state, group, node)
     if found is not None:
-        other, _ = choose(placement_state, group, _mode(now.cause), owner=now.owner, without=frozenset({node}))
-        node = other.node if other is not None and now.cause != "moved" else now.owner
+        other, _ = choose_node(
+            placement_state, group, _mode(current.cause), owner=current.owner, without=frozenset({node})
+        )
+        node = other.node if other is not None and current.cause != "moved" else current.owner
         reasons = (*reasons, found, Reason(code="destination_lost", node=node))
-        if node == now.owner and placement_violation(placement_state, group, node) is not None and now.cause != "moved":
-            return without_room(placement_state, group, now, now.cause, reasons, decision_time)
-    made = replace(run_assignment(view, now, node, now.cause, reasons, decision_time), returns_to=now.returns_to)
-    return assignment_result(made, now.owner, node, finishes_move=move if now.cause == "moved" else None)
+        if (
+            node == current.owner
+            and placement_violation(placement_state, group, node) is not None
+            and current.cause != "moved"
+        ):
+            return hold_or_preempt(placement_state, group, current, current.cause, reasons, decision_time)
+    made = replace(
+        run_assignment(view, current, node, current.cause, reasons, decision_time), returns_to=current.returns_to
+    )
+    return assignment_result(made, current.owner, node, finishes_move=move if current.cause == "moved" else None)
 
 
-def _mode(cause: str) -> Mode:
+def _mode(cause: str) -> PlacementMode:
     match cause:
         case "resource_failed":
             return "failover"
@@ -218,46 +239,46 @@ def _mode(cause: str) -> Mode:
 
 
 def _decide_requested_leave(
-    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+    placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Decide about a group that should leave its node, because of a requested move, a drain, a stop or an eviction."""
     view = placement_state.view
     move = view.intent(group.id).move
     if move is not None:
-        return decide_move(placement_state, group, now, move, decision_time)
-    node_intent = view.node_intent(now.owner)
+        return decide_move(placement_state, group, current, move, decision_time)
+    node_intent = view.node_intent(current.owner)
     if not (node_intent.stopping or node_intent.drain or node_intent.eviction is not None):
         return None
-    why = Reason(code="node_stopping" if node_intent.stopping else "node_draining", node=now.owner)
+    why = Reason(code="node_stopping" if node_intent.stopping else "node_draining", node=current.owner)
     if node_intent.eviction is not None:
-        why = Reason(code="node_evicted_soon", node=now.owner)
+        why = Reason(code="node_evicted_soon", node=current.owner)
     if group.locked_from_moving and not node_intent.stopping and node_intent.eviction is None:
         return DecisionResult(waits=(why, Reason(code="locked_from_moving")))
-    locked = _locked(view, group, view.group_status(now))
+    locked = _resource_lock(view, group, view.group_status(current))
     if locked is not None and not node_intent.stopping and node_intent.eviction is None:
         return DecisionResult(waits=(why, locked))
-    if not group.is_core and placement_state.drain_limit_reached(now.owner):
-        return DecisionResult(waits=(why, Reason(code="drain_limit", node=now.owner)))
+    if not group.is_core and placement_state.drain_limit_reached(current.owner):
+        return DecisionResult(waits=(why, Reason(code="drain_limit", node=current.owner)))
     to = node_intent.drain_target
-    if to and not (placement_violation(placement_state, group, to) or would_leave(placement_state, group, to)):
+    if to and not (placement_violation(placement_state, group, to) or failed_check_on(placement_state, group, to)):
         chosen = Reason(code="drain_target", node=to)
     else:
-        best, against = choose(placement_state, group, "move", owner=now.owner)
+        best, against = choose_node(placement_state, group, "move", owner=current.owner)
         if best is None:
             return DecisionResult(
                 waits=(why, Reason(code="nowhere_to_go"), *(other for other in against if other != why))
             )
         to, chosen = best.node, best.reason
-    return assignment_result(stop_assignment(now, to, "drained", (why, chosen), decision_time), now.owner, to)
+    return assignment_result(stop_assignment(current, to, "drained", (why, chosen), decision_time), current.owner, to)
 
 
 def _fail_over(
     placement_state: PlacementState,
-    now: Assignment,
+    current: Assignment,
     why: Reason,
     decision_time: DecisionTime,
     group: GroupSpec,
-    closed: frozenset[int],
+    excluded: frozenset[int],
 ) -> DecisionResult:
     """Fail over a group whose resource has failed and has no restarts left (behaviours 03 §8.4).
 
@@ -266,33 +287,35 @@ def _fail_over(
     """
     view = placement_state.view
     intent, limit = view.intent(group.id), failover_limit(view, group)
-    recent = recent_failovers(view, group, now, decision_time)
-    if (due_s := next_failover_s(view, group, now, decision_time)) > decision_time.wall_s:
+    recent = recent_failovers(view, group, current, decision_time)
+    if (due_s := next_failover_s(view, group, current, decision_time)) > decision_time.wall_s:
         ends_s = due_s if due_s < math.inf else None
         return DecisionResult(waits=(Reason(code="failover_limit", detail=str(limit)),), next_check_s=ends_s)
     # Nodes on which the group has already failed within the failover period are tried last, in the order of these
     # failures. Otherwise the group would go back and forth between the two best nodes.
-    tried = [r.node for r in now.no_failback_to if r.code == "failed_there"] if recent else []
-    best, against = choose(placement_state, group, "failover", owner=now.owner, without=closed | {*tried, now.owner})
+    tried = [r.node for r in current.no_failback_to if r.code == "failed_there"] if recent else []
+    best, against = choose_node(
+        placement_state, group, "failover", owner=current.owner, without=excluded | {*tried, current.owner}
+    )
     if best is not None and tried and best.reason.code == "only_one":
         best = replace(best, reason=Reason(code="not_failed_there", node=best.node))
     while best is None and tried:
         tried.pop(0)
-        without = closed | {*tried, now.owner}
-        best, against = choose(placement_state, group, "failover", owner=now.owner, without=without)
-        if best is not None and {*tried} - {now.owner}:
+        without = excluded | {*tried, current.owner}
+        best, against = choose_node(placement_state, group, "failover", owner=current.owner, without=without)
+        if best is not None and {*tried} - {current.owner}:
             best = replace(best, reason=Reason(code="failed_longest_ago", node=best.node))
     if best is None:
         return DecisionResult(waits=(Reason(code="nowhere_to_go"), *against))
-    stay = Reason(code="failed_there", node=now.owner, detail=now.incarnation)
-    status = view.group_status(now)
+    stay = Reason(code="failed_there", node=current.owner, detail=current.incarnation)
+    status = view.group_status(current)
     searches = status is not None and status.is_first_start
-    failed_starts = tuple(at for at in now.failed_starts if at in recent)
+    failed_starts = tuple(at for at in current.failed_starts if at in recent)
     made = replace(
-        stop_assignment(now, best.node, "resource_failed", (why, best.reason), decision_time),
-        failovers=(*recent, decision_time.wall_s)[-limit - PAUSES_KEPT :],
+        stop_assignment(current, best.node, "resource_failed", (why, best.reason), decision_time),
+        failovers=(*recent, decision_time.wall_s)[-limit - MAX_BACKOFF_STEPS :],
         failed_starts=(*failed_starts, decision_time.wall_s) if searches else failed_starts,
         clear_failures=intent.clear_failures,
-        no_failback_to=(*(r for r in now.no_failback_to if (r.code, r.node) != (stay.code, stay.node)), stay),
+        no_failback_to=(*(r for r in current.no_failback_to if (r.code, r.node) != (stay.code, stay.node)), stay),
     )
-    return assignment_result(made, now.owner, best.node)
+    return assignment_result(made, current.owner, best.node)

@@ -87,7 +87,7 @@ def first_assignment(
 
 def run_assignment(
     view: ClusterView,
-    now: Assignment,
+    current: Assignment,
     owner: int,
     cause: str,
     reasons: tuple[Reason, ...],
@@ -96,38 +96,38 @@ def run_assignment(
     phase: Phase = "run",
 ) -> Assignment:
     """Return the assignment that gives the group to the node `owner` from now on."""
-    asked = view.intent(now.group).clear_failures
+    asked = view.intent(current.group).clear_failures
     return Assignment(
-        group=now.group,
+        group=current.group,
         owner=owner,
         incarnation=incarnation_of(view, owner),
-        number=now.number + 1,
+        number=current.number + 1,
         phase=phase,
         cause=cause,
         reasons=reasons,
-        failovers=now.failovers if asked == now.clear_failures else (),
-        failed_starts=now.failed_starts,
+        failovers=current.failovers if asked == current.clear_failures else (),
+        failed_starts=current.failed_starts,
         clear_failures=asked,
         at_s=decision_time.wall_s,
-        drained_from=now.drained_from,
-        former=now.owner,
-        no_failback_to=now.no_failback_to,
+        drained_from=current.drained_from,
+        former=current.owner,
+        no_failback_to=current.no_failback_to,
     )
 
 
 def stop_assignment(
-    now: Assignment, to: int, cause: str, reasons: tuple[Reason, ...], decision_time: DecisionTime
+    current: Assignment, to: int, cause: str, reasons: tuple[Reason, ...], decision_time: DecisionTime
 ) -> Assignment:
     """Return the assignment that tells the owner to stop the group, so that it can run on another node."""
     return replace(
-        now,
-        number=now.number + 1,
+        current,
+        number=current.number + 1,
         phase="stop",
         to=to,
         cause=cause,
         reasons=reasons,
         at_s=decision_time.wall_s,
-        drained_from=now.owner if cause == "drained" else 0,
+        drained_from=current.owner if cause == "drained" else 0,
         no_failback_to=(),
         returns_to=0,
     )

@@ -11,7 +11,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import NO_CHANGE, DecisionResult, assignment_result, incarnation_of, stop_assignment
 from quorate.core.placement.choose import placement_violation
-from quorate.core.placement.filters import BY_OTHERS, apart_conflict
+from quorate.core.placement.filters import OTHER_GROUP_CODES, anti_affinity_conflict
 from quorate.core.placement.state import PlacementState
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 
@@ -26,32 +26,34 @@ def in_window(start: int, end: int, hour: int) -> bool:
     return start <= hour < end if start < end else hour >= start or hour < end
 
 
-def failback(
-    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+def decide_failback(
+    placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult:
     """Move the group back to a better owner if a failback is due now. The group must be in its desired state."""
     if group.locked_from_moving:
         return NO_CHANGE
-    drained, barred = _after_drain(placement_state, group, now, decision_time)
+    drained, barred = _after_drain(placement_state, group, current, decision_time)
     if drained is not None:
         return drained
     if group.auto_failback_type != 1:
-        return _not_yet(barred)
-    stay = {reason.node for reason in failback_obstacles(placement_state.view, group, now)}
+        return _deferred(barred)
+    stay = {reason.node for reason in failback_obstacles(placement_state.view, group, current)}
     for rank, node in enumerate(group.preferred_owners, 1):
-        if node == now.owner:
+        if node == current.owner:
             break
         if node in stay or check_obstacle(placement_state.view, group, node) is not None:
             continue
-        found = placement_violation(placement_state, group, node) or apart_conflict(placement_state, group, node)
+        found = placement_violation(placement_state, group, node) or anti_affinity_conflict(
+            placement_state, group, node
+        )
         if found is None:
-            return _back(placement_state, group, now, node, rank, decision_time)
-        if barred is None or barred.code not in BY_OTHERS:
+            return _fail_back_to(placement_state, group, current, node, rank, decision_time)
+        if barred is None or barred.code not in OTHER_GROUP_CODES:
             barred = found
-    return _not_yet(barred)
+    return _deferred(barred)
 
 
-def failback_obstacles(view: ClusterView, group: GroupSpec, now: Assignment) -> tuple[Reason, ...]:
+def failback_obstacles(view: ClusterView, group: GroupSpec, current: Assignment) -> tuple[Reason, ...]:
     """Return why the group does not fail back to more preferred owners.
 
     A manual move, or a failure on such a node, blocks the failback until that node has restarted. Otherwise the
@@ -60,25 +62,25 @@ def failback_obstacles(view: ClusterView, group: GroupSpec, now: Assignment) -> 
     if group.auto_failback_type != 1 or group.locked_from_moving:
         return ()
     owners = group.preferred_owners
-    better = owners[: owners.index(now.owner)] if now.owner in owners else owners
+    better = owners[: owners.index(current.owner)] if current.owner in owners else owners
     return tuple(
         reason
-        for reason in now.no_failback_to
+        for reason in current.no_failback_to
         if reason.node in better and reason.detail == incarnation_of(view, reason.node)
     )
 
 
-def _not_yet(found: Reason | None) -> DecisionResult:
+def _deferred(found: Reason | None) -> DecisionResult:
     """Leave the group on its node. If other groups prevent its failback, the result says that it waits for them."""
-    if found is None or found.code not in BY_OTHERS:
+    if found is None or found.code not in OTHER_GROUP_CODES:
         return NO_CHANGE
     return DecisionResult(waits=(Reason(code="failback_barred", node=found.node), found))
 
 
-def _back(
+def _fail_back_to(
     placement_state: PlacementState,
     group: GroupSpec,
-    now: Assignment,
+    current: Assignment,
     node: int,
     rank: int,
     decision_time: DecisionTime,
@@ -94,21 +96,21 @@ def _back(
     if group.failback_stable_s and decision_time.wall_s < healthy_s:
         why = Reason(code="failback_stable", node=node, detail=str(group.failback_stable_s))
         return DecisionResult(waits=(why,), next_check_s=healthy_s)
-    if node in placement_state.returning:
+    if node in placement_state.failback_targets:
         return DecisionResult(waits=(Reason(code="failback_one_by_one", node=node),))
     why = Reason(code="preferred_owner_back", node=node, detail=str(rank))
-    return assignment_result(stop_assignment(now, node, "failback", (why,), decision_time), now.owner, node)
+    return assignment_result(stop_assignment(current, node, "failback", (why,), decision_time), current.owner, node)
 
 
 def _after_drain(
-    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+    placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> tuple[DecisionResult | None, Reason | None]:
     """Move a group back to the node from which a drain moved it, or return the reason that prevents this failback."""
-    home = now.drained_from
-    if not home or home == now.owner or not placement_state.view.node_intent(home).failback_after_drain:
+    home = current.drained_from
+    if not home or home == current.owner or not placement_state.view.node_intent(home).failback_after_drain:
         return None, None
     found = placement_violation(placement_state, group, home) or check_obstacle(placement_state.view, group, home)
     if found is not None:
         return None, found
-    made = stop_assignment(now, home, "failback", (Reason(code="drain_over", node=home),), decision_time)
-    return assignment_result(made, now.owner, home), None
+    made = stop_assignment(current, home, "failback", (Reason(code="drain_over", node=home),), decision_time)
+    return assignment_result(made, current.owner, home), None

@@ -8,15 +8,15 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.failover.maintenance import in_maintenance
+from quorate.core.failover.maintenance import maintenance_reason
 from quorate.core.fencing.available_proof import has_automatic_proof
 from quorate.core.fencing.required_proof import required_level
-from quorate.core.placement.choose import place
+from quorate.core.placement.choose import rank_nodes
 from quorate.core.quorum.outlook import keeps_quorum_without
 from quorate.model.base import replace
 from quorate.model.resources.workload import wants_online
 
-REPORTS_S: Final = 15.0
+RESET_DELAY_S: Final = 15.0
 """Seconds between a node's report of a hung disk and its reset. If the array hangs, other nodes report meanwhile."""
 
 
@@ -27,10 +27,10 @@ def may_reset_for(view: ClusterView, node: int, group: str, wall_s: float) -> bo
     spec = replace(view.groups[group].record, affinity_enforced=False)  # its companions are lost with it
     return (
         wants_online(view.intent(group))
-        and in_maintenance(view, group, node, wall_s) is None
+        and maintenance_reason(view, group, node, wall_s) is None
         and spec.priority != 0
         and spec.failover_threshold != 0
-        and place(view, spec, "failover", without=frozenset({node})).best is not None
+        and rank_nodes(view, spec, "failover", without=frozenset({node})).best is not None
         and has_automatic_proof(view, node, required_level(view, group))
         and keeps_quorum_without(view, (node,))
         and not _hangs_elsewhere(view, node)

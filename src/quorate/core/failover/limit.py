@@ -12,11 +12,11 @@ from typing import Final
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
-from quorate.core.group_run.restart_policy import FIRST_RETRY_S, retry_pause_s
+from quorate.core.group_run.restart_policy import FIRST_RETRY_S, retry_backoff_s
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import Assignment, GroupIntent, GroupSpec, GroupStatus, Reason, wants_online
 
-PAUSES_KEPT: Final = 32
+MAX_BACKOFF_STEPS: Final = 32
 """How many failovers beyond the limit are remembered. More would not lengthen the backoff."""
 
 
@@ -31,32 +31,34 @@ def failover_limit(view: ClusterView, group: GroupSpec) -> int:
     return group.failover_threshold if group.failover_threshold is not None else max(len(view.nodes) - 1, 0)
 
 
-def counted_failovers(view: ClusterView, now: Assignment) -> tuple[float, ...]:
+def counted_failovers(view: ClusterView, current: Assignment) -> tuple[float, ...]:
     """Return the wall times of the failovers that were not cleared. Some can be older than the failover period."""
-    return now.failovers if now.clear_failures == view.intent(now.group).clear_failures else ()
+    return current.failovers if current.clear_failures == view.intent(current.group).clear_failures else ()
 
 
-def recent_failovers(view: ClusterView, group: GroupSpec, now: Assignment, time: DecisionTime) -> tuple[float, ...]:
+def recent_failovers(view: ClusterView, group: GroupSpec, current: Assignment, time: DecisionTime) -> tuple[float, ...]:
     """Return the wall times of the failovers that count against the limit."""
     period_s = group.failover_period_h * 3600
-    return tuple(at for at in counted_failovers(view, now) if not period_s or time.wall_s - time.as_past(at) < period_s)
+    return tuple(
+        at for at in counted_failovers(view, current) if not period_s or time.wall_s - time.clamp_to_past(at) < period_s
+    )
 
 
-def next_failover_s(view: ClusterView, group: GroupSpec, now: Assignment, time: DecisionTime) -> float:
+def next_failover_s(view: ClusterView, group: GroupSpec, current: Assignment, time: DecisionTime) -> float:
     """Return the wall-clock time from which the group may fail over again; infinity if its settings forbid it.
 
     Beyond the limit, failovers use the same backoff as late retries (decision 0271).
     """
-    recent, limit = recent_failovers(view, group, now, time), failover_limit(view, group)
+    recent, limit = recent_failovers(view, group, current, time), failover_limit(view, group)
     if len(recent) < limit:
         return 0.0
     if not limit:
         return math.inf
-    period_ends_s = time.as_past(recent[-limit]) + (group.failover_period_h * 3600 or math.inf)
-    return min(period_ends_s, time.as_past(recent[-1]) + failover_pause_s(view, group, len(recent) - limit))
+    period_ends_s = time.clamp_to_past(recent[-limit]) + (group.failover_period_h * 3600 or math.inf)
+    return min(period_ends_s, time.clamp_to_past(recent[-1]) + failover_backoff_s(view, group, len(recent) - limit))
 
 
-def failover_pause_s(view: ClusterView, group: GroupSpec, before: int = PAUSES_KEPT) -> float:
+def failover_backoff_s(view: ClusterView, group: GroupSpec, before: int = MAX_BACKOFF_STEPS) -> float:
     """Return the backoff after `before` failovers beyond the limit, in seconds. The default gives the maximum.
 
     It is infinite if a critical resource allows no late retries. It is at least `FIRST_RETRY_S`, so that a short retry
@@ -64,11 +66,11 @@ def failover_pause_s(view: ClusterView, group: GroupSpec, before: int = PAUSES_K
     """
     critical = [spec for spec in view.resources_of.get(group.id, {}).values() if spec.critical]
     pauses_s = (
-        math.inf if one.retry_period_on_failure_ms == NEVER_MS else retry_pause_s(one, before) for one in critical
+        math.inf if one.retry_period_on_failure_ms == NEVER_MS else retry_backoff_s(one, before) for one in critical
     )
     return max([FIRST_RETRY_S, *pauses_s])
 
 
-def next_try_s(view: ClusterView, group: GroupSpec, now: Assignment, time: DecisionTime) -> float:
+def next_try_s(view: ClusterView, group: GroupSpec, current: Assignment, time: DecisionTime) -> float:
     """Return the wall time from which a failed check may move the group to nodes on which the group has failed."""
-    return time.as_past(now.at_s) + failover_pause_s(view, group)
+    return time.clamp_to_past(current.at_s) + failover_backoff_s(view, group)

@@ -8,26 +8,26 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.authority.patience import LONGEST_PAUSE_S
+from quorate.core.authority.patience import MAX_SUSPICION_DELAY_S
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import DecisionResult, assignment_result, run_assignment
-from quorate.core.failover.on_hold import without_room
+from quorate.core.failover.on_hold import hold_or_preempt
 from quorate.core.fencing.required_proof import required_level
 from quorate.core.network.blocked_heartbeats import is_blocked_from_joining
 from quorate.core.network.discovery import timings_of
-from quorate.core.placement.choose import choose, placement_violation
+from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.state import PlacementState
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, wants_online
 
-ADMITTED_WITHIN_S: Final = 10.0
+ADMISSION_TIMEOUT_S: Final = 10.0
 """Seconds after which groups stop waiting for a node that asks to be admitted.
 
 Normally a node is up within a second of its join request. If it is not up after 10 s, its heartbeats are blocked, or
 it has another release."""
 
 
-def after_loss(
-    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+def decide_after_loss(
+    placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult:
     """Decide which node gets a group whose owner was lost, and whether the group starts there.
 
@@ -36,44 +36,44 @@ def after_loss(
     view = placement_state.view
     intent = view.intent(group.id)
     wanted = wants_online(intent)
-    cold = _cold(placement_state, group)
+    cold = _is_cold_start(placement_state, group)
     by_hand = cold and _requested_since_forming(placement_state, group)
-    if wanted and (waits := wait_after_forming(placement_state, group, now, decision_time)) is not None:
+    if wanted and (waits := wait_after_forming(placement_state, group, current, decision_time)) is not None:
         return waits
-    lost = Reason(code="owner_lost", node=now.owner, detail=_proof(placement_state, now.owner))
+    lost = Reason(code="owner_lost", node=current.owner, detail=_proof(placement_state, current.owner))
     started = cold and view.formed is not None and not view.formed.record.machine_kept_running
-    refusal = stays_offline(placement_state, group, cold=started) if wanted and not by_hand else None
+    refusal = autostart_obstacle(placement_state, group, cold=started) if wanted and not by_hand else None
     runs = wanted and refusal is None
-    best, against = choose(placement_state, group, "failover", owner=now.owner, runs=runs)
-    back = placement_violation(placement_state, group, now.owner, runs=runs) is None
-    if back and (group.preferred_owners[:1] == (now.owner,) or best is None or not wanted):
-        node, reason = now.owner, Reason(code="owner_returned", node=now.owner)
+    best, against = choose_node(placement_state, group, "failover", owner=current.owner, runs=runs)
+    back = placement_violation(placement_state, group, current.owner, runs=runs) is None
+    if back and (group.preferred_owners[:1] == (current.owner,) or best is None or not wanted):
+        node, reason = current.owner, Reason(code="owner_returned", node=current.owner)
     elif best is not None:
         node, reason = best.node, best.reason
     else:
-        return without_room(placement_state, group, now, "node_lost", (lost,), decision_time)
-    if runs and _may_be_lost_too(placement_state, group, now, node, decision_time):
+        return hold_or_preempt(placement_state, group, current, "node_lost", (lost,), decision_time)
+    if runs and _may_be_lost_too(placement_state, group, current, node, decision_time):
         return DecisionResult(waits=(Reason(code="target_silent", node=node),), next_check_s=decision_time.wall_s + 0.2)
     reasons = (lost, *((refusal,) if refusal is not None else ()), reason, *against)
     made = run_assignment(
-        view, now, node, "node_lost", reasons, decision_time, phase="hold" if refusal is not None else "run"
+        view, current, node, "node_lost", reasons, decision_time, phase="hold" if refusal is not None else "run"
     )
-    return assignment_result(made, now.owner, node, finishes_move=intent.move)
+    return assignment_result(made, current.owner, node, finishes_move=intent.move)
 
 
 def _may_be_lost_too(
-    placement_state: PlacementState, group: GroupSpec, now: Assignment, node: int, time: DecisionTime
+    placement_state: PlacementState, group: GroupSpec, current: Assignment, node: int, time: DecisionTime
 ) -> bool:
     """Return True if the group should wait until `node` is heard or declared down.
 
     If the group were assigned to a lost node, it would need its proof for that node too, and so perhaps an operator.
     """
     view = placement_state.view
-    owner = view.authority.members.get(now.owner)
+    owner = view.authority.members.get(current.owner)
     if node not in view.silent_nodes or owner is None or required_level(view, group.id) == "lease":
         return False
-    longest_s = LONGEST_PAUSE_S + 2 * timings_of(view.cluster_spec).takeover_bound_s
-    return time.wall_s < time.as_past(owner.record.at_s) + longest_s
+    longest_s = MAX_SUSPICION_DELAY_S + 2 * timings_of(view.cluster_spec).takeover_bound_s
+    return time.wall_s < time.clamp_to_past(owner.record.at_s) + longest_s
 
 
 def _proof(placement_state: PlacementState, node: int) -> str:
@@ -83,7 +83,7 @@ def _proof(placement_state: PlacementState, node: int) -> str:
     return member.record.proof if member is not None and member.record.state == "down" else "replaced"
 
 
-def _cold(placement_state: PlacementState, group: GroupSpec) -> bool:
+def _is_cold_start(placement_state: PlacementState, group: GroupSpec) -> bool:
     """Return True if the group has had no new assignment since the cluster was formed (behaviours 03 §12).
 
     The cold-start settings apply only to this first placement, not to later failovers.
@@ -98,7 +98,7 @@ def _requested_since_forming(placement_state: PlacementState, group: GroupSpec) 
 
 
 def wait_after_forming(
-    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+    placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """After a cold start, let the group wait for its preferred node or last owner, which may still be booting.
 
@@ -109,18 +109,18 @@ def wait_after_forming(
     if (
         formed is None
         or cluster is None
-        or not _cold(placement_state, group)
+        or not _is_cold_start(placement_state, group)
         or _requested_since_forming(placement_state, group)
     ):
         return None
-    node = group.preferred_owners[0] if group.preferred_owners else now.owner
+    node = group.preferred_owners[0] if group.preferred_owners else current.owner
     delay_s: float = cluster.record.cluster_group_wait_delay_s
     if formed.record.machine_kept_running:
-        delay_s = min(delay_s, ADMITTED_WITHIN_S)  # every live node joins immediately, because it need not boot
-    until_s = next_check_s = decision_time.as_past(formed.record.at_s) + delay_s
+        delay_s = min(delay_s, ADMISSION_TIMEOUT_S)  # every live node joins immediately, because it need not boot
+    until_s = next_check_s = decision_time.clamp_to_past(formed.record.at_s) + delay_s
     joining_since_s = decision_time.joining_since_s.get(node)
     if joining_since_s is not None:
-        until_s = min(until_s, joining_since_s + ADMITTED_WITHIN_S)
+        until_s = min(until_s, joining_since_s + ADMISSION_TIMEOUT_S)
         # Poll: if the node's heartbeats are blocked, no change in the store triggers a new decision.
         next_check_s = min(until_s, decision_time.wall_s + 1.0)
     if is_blocked_from_joining(view, node):
@@ -136,7 +136,7 @@ def wait_after_forming(
     return DecisionResult(waits=(Reason(code="waits_for_node", node=node),), next_check_s=next_check_s)
 
 
-def stays_offline(placement_state: PlacementState, group: GroupSpec, *, cold: bool) -> Reason | None:
+def autostart_obstacle(placement_state: PlacementState, group: GroupSpec, *, cold: bool) -> Reason | None:
     """Return why the cluster does not start the group although it should be online; None if the cluster starts it."""
     if group.is_core:
         return None

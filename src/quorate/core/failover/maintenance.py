@@ -26,7 +26,7 @@ def find_maintenance(view: ClusterView, group: str, owner: int, wall_s: float) -
     return next(((kind, one) for kind, one in found if one is not None and not one.has_ended(wall_s)), None)
 
 
-def in_maintenance(view: ClusterView, group: str, owner: int, wall_s: float) -> Reason | None:
+def maintenance_reason(view: ClusterView, group: str, owner: int, wall_s: float) -> Reason | None:
     """Return which maintenance keeps the cluster from acting on the group; None if the group is not in maintenance."""
     covered = find_maintenance(view, group, owner, wall_s)
     if covered is None:

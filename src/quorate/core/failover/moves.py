@@ -15,11 +15,11 @@ from quorate.core.failover.decision import (
     run_assignment,
     stop_assignment,
 )
-from quorate.core.failover.failed_check import would_leave
+from quorate.core.failover.failed_check import failed_check_on
 from quorate.core.failover.limit import reason_to_leave
 from quorate.core.failover.replica_answers import replicated_resource
-from quorate.core.placement.choose import choose, placement_violation
-from quorate.core.placement.filters import BY_RULE, demands, rule_against
+from quorate.core.placement.choose import choose_node, placement_violation
+from quorate.core.placement.filters import CONSTRAINT_CODES, requirements_of, violated_constraint
 from quorate.core.placement.state import PlacementState
 from quorate.model.base import replace
 from quorate.model.resources.workload import (
@@ -35,58 +35,60 @@ from quorate.model.resources.workload import (
 
 
 def decide_move(
-    placement_state: PlacementState, group: GroupSpec, now: Assignment, move: Move, decision_time: DecisionTime
+    placement_state: PlacementState, group: GroupSpec, current: Assignment, move: Move, decision_time: DecisionTime
 ) -> DecisionResult:
     """Start a requested move, refuse it, or queue it."""
     view = placement_state.view
     why = Reason(code="move_requested", node=move.to, subject=move.author, detail=move.reason)
     if move.starts:
-        why = Reason(code="start_requested", node=now.owner, subject=move.author, detail=move.reason)
+        why = Reason(code="start_requested", node=current.owner, subject=move.author, detail=move.reason)
     if move.cancels:
-        return _finish_request(now, move, (Reason(code="move_cancelled", subject=move.author),))
+        return _finish_request(current, move, (Reason(code="move_cancelled", subject=move.author),))
     found: Reason | None = None
     chosen = Reason(code="named_by_request", node=move.to)
     target = move.to
     if group.locked_from_moving:
         found = Reason(code="locked_from_moving")
     elif move.to:
-        found = placement_violation(placement_state, group, move.to) or would_leave(placement_state, group, move.to)
+        found = placement_violation(placement_state, group, move.to) or failed_check_on(placement_state, group, move.to)
     else:
-        best, _ = choose(placement_state, group, "move", without=frozenset({now.owner}))
+        best, _ = choose_node(placement_state, group, "move", without=frozenset({current.owner}))
         found = Reason(code="nowhere_to_go") if best is None else None
         target, chosen = (best.node, best.reason) if best is not None else (0, chosen)
     if found is not None and move.queue and found.code != "locked_from_moving":
         return DecisionResult(waits=(Reason(code="move_queued", node=move.to), found))
-    if found is not None and (barred := _cannot_start(placement_state, group, now)) is not None:
-        on_hold = run_assignment(view, now, now.owner, now.cause, (why, found, barred), decision_time, phase="hold")
-        return assignment_result(on_hold, now.owner, finishes_move=move)
-    if found is not None or target == now.owner:
-        return _finish_request(now, move, (why, found or Reason(code="already_there", node=target)))
+    if found is not None and (barred := _cannot_start(placement_state, group, current)) is not None:
+        on_hold = run_assignment(
+            view, current, current.owner, current.cause, (why, found, barred), decision_time, phase="hold"
+        )
+        return assignment_result(on_hold, current.owner, finishes_move=move)
+    if found is not None or target == current.owner:
+        return _finish_request(current, move, (why, found or Reason(code="already_there", node=target)))
     # Block the failback to the preferred owners until they restart. Otherwise it would undo this move.
     stay = tuple(
         Reason(code="moved_by_hand", node=node, detail=incarnation_of(view, node)) for node in group.preferred_owners
     )
     made = replace(
-        stop_assignment(now, target, "moved", (why, chosen), decision_time),
+        stop_assignment(current, target, "moved", (why, chosen), decision_time),
         failovers=(),
         clear_failures=view.intent(group.id).clear_failures,
         no_failback_to=() if move.starts else stay,
-        returns_to=now.owner if move.return_on_error or replicated_resource(view, group.id) else 0,
+        returns_to=current.owner if move.return_on_error or replicated_resource(view, group.id) else 0,
     )
-    return assignment_result(made, now.owner, target)
+    return assignment_result(made, current.owner, target)
 
 
-def _cannot_start(placement_state: PlacementState, group: GroupSpec, now: Assignment) -> Reason | None:
+def _cannot_start(placement_state: PlacementState, group: GroupSpec, current: Assignment) -> Reason | None:
     """Return the rule that forbids the owner to run the group; None if the owner may run it or a part of it runs."""
-    status = placement_state.view.group_status(now)
+    status = placement_state.view.group_status(current)
     if status is not None and any(one.state not in STOPPED_STATES for one in status.resources.values()):
         return None
-    found = placement_violation(placement_state, group, now.owner)
-    return found if found is not None and found.code in BY_RULE else None
+    found = placement_violation(placement_state, group, current.owner)
+    return found if found is not None and found.code in CONSTRAINT_CODES else None
 
 
 def leave_unfit_owner(
-    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+    placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Move a group of which nothing runs, if its owner lacks a unit or a type, or is not a possible owner.
 
@@ -94,63 +96,65 @@ def leave_unfit_owner(
     starts the group, so no failure would move it. The move does not count as a failover.
     """
     view = placement_state.view
-    status = view.group_status(now)
+    status = view.group_status(current)
     if status is None or any(one.state not in STOPPED_STATES for one in status.resources.values()):
         return None
     if not wants_online(view.intent(group.id)):
         return None
-    why = rule_against(placement_state, group, now.owner, demands(placement_state, group, runs=False, room=False))
+    why = violated_constraint(
+        placement_state, group, current.owner, requirements_of(placement_state, group, runs=False, room=False)
+    )
     if why is None:
         return None
     if group.locked_from_moving:
         return DecisionResult(waits=(why, Reason(code="locked_from_moving")))
-    best, against = choose(placement_state, group, "place")
+    best, against = choose_node(placement_state, group, "place")
     if best is None:
         return DecisionResult(waits=(why, Reason(code="nowhere_to_go"), *(one for one in against if one != why)))
-    made = stop_assignment(now, best.node, "cannot_run", (why, best.reason), decision_time)
-    return assignment_result(made, now.owner, best.node)
+    made = stop_assignment(current, best.node, "cannot_run", (why, best.reason), decision_time)
+    return assignment_result(made, current.owner, best.node)
 
 
-def _finish_request(now: Assignment, move: Move, reasons: tuple[Reason, ...]) -> DecisionResult:
+def _finish_request(current: Assignment, move: Move, reasons: tuple[Reason, ...]) -> DecisionResult:
     """Finish a move request without a move, so that the group stays on its node."""
-    return assignment_result(replace(now, reasons=(*now.reasons, *reasons)), now.owner, finishes_move=move)
+    return assignment_result(replace(current, reasons=(*current.reasons, *reasons)), current.owner, finishes_move=move)
 
 
 def cancel_move(
-    placement_state: PlacementState, now: Assignment, move: Move, decision_time: DecisionTime
+    placement_state: PlacementState, current: Assignment, move: Move, decision_time: DecisionTime
 ) -> DecisionResult:
     """Cancel a move that has begun: the group starts again on the node on which it is stopping."""
     why = Reason(code="move_cancelled", subject=move.author, detail=move.reason)
-    made = run_assignment(placement_state.view, now, now.owner, "cancelled", (why,), decision_time)
-    return assignment_result(replace(made, no_failback_to=(), drained_from=0), now.owner, finishes_move=move)
+    made = run_assignment(placement_state.view, current, current.owner, "cancelled", (why,), decision_time)
+    return assignment_result(replace(made, no_failback_to=(), drained_from=0), current.owner, finishes_move=move)
 
 
 def return_after_failed_move(
-    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+    placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Move a group back if it did not come online after a move that is to be rolled back on failure."""
-    home = now.returns_to
-    why = _failed_start(placement_state.view, now) if home and home != now.owner else None
+    home = current.returns_to
+    why = _failed_start(placement_state.view, current) if home and home != current.owner else None
     if why is None or placement_violation(placement_state, group, home) is not None:
         return None
-    back = stop_assignment(now, home, "returned", (why, Reason(code="returns_on_error", node=home)), decision_time)
-    stay = now.no_failback_to
-    if now.cause == "check_failed":  # otherwise the check would send the group to this node again
-        stay = (*stay, Reason(code="failed_there", node=now.owner, detail=now.incarnation))
-    return assignment_result(replace(back, no_failback_to=stay), now.owner, home)
+    back = stop_assignment(current, home, "returned", (why, Reason(code="returns_on_error", node=home)), decision_time)
+    stay = current.no_failback_to
+    if current.cause == "check_failed":  # otherwise the check would send the group to this node again
+        stay = (*stay, Reason(code="failed_there", node=current.owner, detail=current.incarnation))
+    return assignment_result(replace(back, no_failback_to=stay), current.owner, home)
 
 
-def _failed_start(view: ClusterView, now: Assignment) -> Reason | None:
+def _failed_start(view: ClusterView, current: Assignment) -> Reason | None:
     """Return why the group has definitely failed to start on its owner; None if it is online, or still may be.
 
     Some failures cause no failover, for example that of a resource on probation. The group returns after these, too.
     """
-    status, intent = view.group_status(now), view.intent(now.group)
+    status, intent = view.group_status(current), view.intent(current.group)
     if (why := reason_to_leave(status, intent)) is not None:
         return why
     if status is None or status.clear_failures != intent.clear_failures:
         return None
-    for spec in view.resources_of.get(now.group, {}).values():
+    for spec in view.resources_of.get(current.group, {}).values():
         one = status.resources.get(spec.id)
         if one is None or one.is_spare or not (spec.critical and should_be_online(spec, intent)):
             continue
@@ -159,11 +163,11 @@ def _failed_start(view: ClusterView, now: Assignment) -> Reason | None:
     return None
 
 
-def finish_successful_move(now: Assignment) -> DecisionResult:
+def finish_successful_move(current: Assignment) -> DecisionResult:
     """Finish a successful move, so that later failures do not return the group to its previous node.
 
     Failed starts while searching for a working node interrupted no service, so they do not count toward the failover
     limit.
     """
-    failovers = tuple(at for at in now.failovers if at not in now.failed_starts)
-    return assignment_result(replace(now, returns_to=0, failovers=failovers, failed_starts=()), now.owner)
+    failovers = tuple(at for at in current.failovers if at not in current.failed_starts)
+    return assignment_result(replace(current, returns_to=0, failovers=failovers, failed_starts=()), current.owner)

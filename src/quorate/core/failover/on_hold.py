@@ -11,19 +11,19 @@ from typing import Final
 
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import NO_CHANGE, Decision, DecisionResult, assignment_result, run_assignment
-from quorate.core.placement.choose import choose
-from quorate.core.placement.preemption import room_for
+from quorate.core.placement.choose import choose_node
+from quorate.core.placement.preemption import plan_preemption
 from quorate.core.placement.state import PlacementState
 from quorate.model.resources.workload import Assignment, GroupSpec, GroupStatus, Reason, wants_online
 
-BY_SETTING: Final = frozenset({"priority_zero", "cold_start_off", "all_stay_offline"})
+HOLD_SETTING_CODES: Final = frozenset({"priority_zero", "cold_start_off", "all_stay_offline"})
 """The reasons for a hold that a setting caused. Such a hold ends only when a user starts the group."""
 
 
-def without_room(
+def hold_or_preempt(
     placement_state: PlacementState,
     group: GroupSpec,
-    now: Assignment,
+    current: Assignment,
     cause: str,
     why: tuple[Reason, ...],
     decision_time: DecisionTime,
@@ -33,21 +33,23 @@ def without_room(
     Groups of lower priority are preempted for it. Until there is capacity, the group is on hold on a node that is up,
     or stays on its current node.
     """
-    made_room, room_on_node = _preempted(placement_state, group, decision_time)
-    _, against = choose(placement_state, group, "failover", owner=now.owner, without=frozenset({now.owner}))
-    hold_candidate, _ = choose(placement_state, group, "failover", owner=now.owner, runs=False)
-    here = placement_state.view.owner_is_up(now)
-    if hold_candidate is None or (here and now.phase != "stop"):
+    made_room, room_on_node = _preempt(placement_state, group, decision_time)
+    _, against = choose_node(
+        placement_state, group, "failover", owner=current.owner, without=frozenset({current.owner})
+    )
+    hold_candidate, _ = choose_node(placement_state, group, "failover", owner=current.owner, runs=False)
+    here = placement_state.view.owner_is_up(current)
+    if hold_candidate is None or (here and current.phase != "stop"):
         return DecisionResult(made_room, against, room_on_node=room_on_node)
-    node = now.owner if here else hold_candidate.node
-    on_hold = run_assignment(placement_state.view, now, node, cause, (*why, *against), decision_time, phase="hold")
-    return DecisionResult((*made_room, Decision(on_hold, None, (now.owner, node))), against, room_on_node=room_on_node)
+    node = current.owner if here else hold_candidate.node
+    held = run_assignment(placement_state.view, current, node, cause, (*why, *against), decision_time, phase="hold")
+    return DecisionResult((*made_room, Decision(held, None, (current.owner, node))), against, room_on_node=room_on_node)
 
 
-def on_hold(
+def decide_on_hold(
     placement_state: PlacementState,
     group: GroupSpec,
-    now: Assignment,
+    current: Assignment,
     status: GroupStatus | None,
     decision_time: DecisionTime,
 ) -> DecisionResult:
@@ -56,44 +58,45 @@ def on_hold(
     intent = view.intent(group.id)
     if not wants_online(intent):
         return assignment_result(
-            run_assignment(view, now, now.owner, "released", (Reason(code="not_wanted"),), decision_time), now.owner
+            run_assignment(view, current, current.owner, "released", (Reason(code="not_wanted"),), decision_time),
+            current.owner,
         )
-    by_hand = intent.clear_failures != now.clear_failures  # a user started the group after it was put on hold
-    setting = next((reason for reason in now.reasons if reason.code in BY_SETTING), None)
+    by_hand = intent.clear_failures != current.clear_failures  # a user started the group after it was put on hold
+    setting = next((reason for reason in current.reasons if reason.code in HOLD_SETTING_CODES), None)
     if setting is not None and not by_hand:
         return DecisionResult(waits=(setting,))
     if status is None or not status.stopped:
         return NO_CHANGE  # the owner must report the stop first, or the group could run on two nodes
-    best, against = choose(placement_state, group, "place", owner=now.owner)
+    best, against = choose_node(placement_state, group, "place", owner=current.owner)
     if best is None:
-        made_room, room_on_node = _preempted(placement_state, group, decision_time)
+        made_room, room_on_node = _preempt(placement_state, group, decision_time)
         return DecisionResult(made_room, against, room_on_node=room_on_node)
     code = "asked_for" if setting is not None else "room_again"
     reasons = (Reason(code=code, node=best.node), best.reason)
     return assignment_result(
-        run_assignment(view, now, best.node, "released", reasons, decision_time), now.owner, best.node
+        run_assignment(view, current, best.node, "released", reasons, decision_time), current.owner, best.node
     )
 
 
-def _preempted(
+def _preempt(
     placement_state: PlacementState, group: GroupSpec, decision_time: DecisionTime
 ) -> tuple[tuple[Decision, ...], int]:
     """Return the decisions that preempt groups of lower priority, and the node on which they free capacity.
 
     The result is empty if preemption cannot free enough.
     """
-    view, room = placement_state.view, room_for(placement_state, group)
+    view, room = placement_state.view, plan_preemption(placement_state, group)
     if room is None:
         return (), 0
     found: list[Decision] = []
     for other in room.preempted_groups:
-        now = view.assignments[other].record
-        why = Reason(code="preempted", node=now.owner, subject=group.name, detail=str(group.priority))
+        current = view.assignments[other].record
+        why = Reason(code="preempted", node=current.owner, subject=group.name, detail=str(group.priority))
         found.append(
             Decision(
-                run_assignment(view, now, now.owner, "preempted", (why,), decision_time, phase="hold"),
+                run_assignment(view, current, current.owner, "preempted", (why,), decision_time, phase="hold"),
                 None,
-                (now.owner,),
+                (current.owner,),
             )
         )
     return tuple(found), room.node

@@ -24,7 +24,7 @@ from quorate.core.failover.decision import (
 from quorate.core.failover.replica_answers import (
     STANDBY_REPORT_TIMEOUT_S,
     ReplicaReports,
-    awaits_members,
+    awaits_standbys,
     missing_reasons,
     primary_data_lost,
     replica_reports,
@@ -33,21 +33,23 @@ from quorate.core.failover.replica_answers import (
     report_deadline_s,
 )
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
-from quorate.core.placement.choose import choose, place, placement_violation
-from quorate.core.placement.replicas import policy_of, primary_runs
+from quorate.core.placement.choose import choose_node, placement_violation, rank_nodes
+from quorate.core.placement.replicas import durability_policy_of, is_primary_running
 from quorate.core.placement.state import PlacementState
 from quorate.core.replication.choice import (
+    max_advanced,
     missing_reports,
-    newest,
     with_new_primary,
-    without_given_up,
+    without_discarded,
     without_never_primary,
 )
 from quorate.model.base import replace
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, ResourceSpec, should_be_online
 
 
-def choose_before_run(view: ClusterView, group: GroupSpec, now: Assignment, result: DecisionResult) -> DecisionResult:
+def insert_choose_phase(
+    view: ClusterView, group: GroupSpec, current: Assignment, result: DecisionResult
+) -> DecisionResult:
     """Insert the phase *choose* if a decision gives the group to another owner or to a new incarnation.
 
     The replicas also report when a hold ends, because the owner of a group on hold need not have been the primary, and
@@ -59,17 +61,17 @@ def choose_before_run(view: ClusterView, group: GroupSpec, now: Assignment, resu
 
     def changed(decision: Decision) -> Decision:
         made = decision.assignment
-        stays = (made.owner, made.incarnation) == (now.owner, now.incarnation) and now.phase != "hold"
-        if made.group != group.id or made.phase != "run" or (stays and primary_data_lost(view, now) is None):
+        stays = (made.owner, made.incarnation) == (current.owner, current.incarnation) and current.phase != "hold"
+        if made.group != group.id or made.phase != "run" or (stays and primary_data_lost(view, current) is None):
             return decision
-        choice = replace(made, phase="choose", owner=now.owner, incarnation=now.incarnation, to=made.owner)
+        choice = replace(made, phase="choose", owner=current.owner, incarnation=current.incarnation, to=made.owner)
         return replace(decision, assignment=choice)
 
     return replace(result, decisions=tuple(changed(decision) for decision in result.decisions))
 
 
-def leave_lost_data(
-    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+def leave_node_with_lost_data(
+    placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Stop a group whose owner has lost the data of its replica, so that the cluster chooses another primary.
 
@@ -77,19 +79,19 @@ def leave_lost_data(
     can take it now, because an operator can accept data loss only in the phase *choose*.
     """
     view = placement_state.view
-    spec, why = replicated_resource(view, group.id), primary_data_lost(view, now)
+    spec, why = replicated_resource(view, group.id), primary_data_lost(view, current)
     if spec is None or why is None or not should_be_online(spec, view.intent(group.id)):
         return None
-    status = view.group_status(now)
+    status = view.group_status(current)
     if status is None or (spec.id in status.resources and status.resources[spec.id].state in {"starting", "online"}):
         return None
-    best, _ = choose(placement_state, group, "failover", owner=now.owner, without=frozenset({now.owner}))
-    to = best.node if best is not None else now.owner
-    return assignment_result(stop_assignment(now, to, "resource_failed", (why,), decision_time), now.owner, to)
+    best, _ = choose_node(placement_state, group, "failover", owner=current.owner, without=frozenset({current.owner}))
+    to = best.node if best is not None else current.owner
+    return assignment_result(stop_assignment(current, to, "resource_failed", (why,), decision_time), current.owner, to)
 
 
-def leave_never_primary(
-    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+def leave_never_primary_node(
+    placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult | None:
     """Move a group away from a node that should never have the primary, as soon as another node can take it.
 
@@ -97,46 +99,50 @@ def leave_never_primary(
     """
     view = placement_state.view
     spec = replicated_resource(view, group.id)
-    if spec is None or now.owner not in policy_of(view, spec).never_primary or group.locked_from_moving:
+    if spec is None or current.owner not in durability_policy_of(view, spec).never_primary or group.locked_from_moving:
         return None
-    own = replica_statuses(view, spec.id).get(now.owner)
+    own = replica_statuses(view, spec.id).get(current.owner)
     if spec.id not in view.replication and (own is None or own.has_data):
         return None  # the other nodes may have to copy its data first
-    best, _ = choose(placement_state, group, "move", owner=now.owner, without=frozenset({now.owner}))
-    if best is None or (spec.id in view.replication and not primary_runs(view, spec)):
+    best, _ = choose_node(placement_state, group, "move", owner=current.owner, without=frozenset({current.owner}))
+    if best is None or (spec.id in view.replication and not is_primary_running(view, spec)):
         return None  # the choice could fall on the same node again
-    why = (Reason(code="never_primary", node=now.owner, subject=spec.name), best.reason)
-    return assignment_result(stop_assignment(now, best.node, "cannot_run", why, decision_time), now.owner, best.node)
+    why = (Reason(code="never_primary", node=current.owner, subject=spec.name), best.reason)
+    return assignment_result(
+        stop_assignment(current, best.node, "cannot_run", why, decision_time), current.owner, best.node
+    )
 
 
 def choose_primary(
-    placement_state: PlacementState, group: GroupSpec, now: Assignment, decision_time: DecisionTime
+    placement_state: PlacementState, group: GroupSpec, current: Assignment, decision_time: DecisionTime
 ) -> DecisionResult:
     """Give the group to the node whose replica has every acknowledged change, as soon as that is certain.
 
     If data loss was accepted, the most advanced replica that has reported is enough.
     """
     view = placement_state.view
-    found = replica_reports(view, now)
+    found = replica_reports(view, current)
     if found is None:  # the resource was deleted meanwhile
-        made = run_assignment(view, now, now.to or now.owner, now.cause, now.reasons, decision_time)
+        made = run_assignment(view, current, current.to or current.owner, current.cause, current.reasons, decision_time)
         return DecisionResult((Decision(made, None, (made.owner,)),))
     missing = missing_reasons(view, found)
-    accepted = _accepted_loss(view, found.spec, now) if missing else None
+    accepted = _accepted_loss(view, found.spec, current) if missing else None
     if missing and (accepted is None or not found.positions):
         return DecisionResult(waits=missing)
-    if accepted is not None and decision_time.wall_s < (until_s := report_deadline_s(view, now, found, decision_time)):
+    if accepted is not None and decision_time.wall_s < (
+        until_s := report_deadline_s(view, current, found, decision_time)
+    ):
         return DecisionResult(waits=(accepted, *missing), next_check_s=until_s)
-    until_s = decision_time.as_past(now.at_s) + STANDBY_REPORT_TIMEOUT_S
-    if decision_time.wall_s < until_s and awaits_members(view, found, now.cause):
+    until_s = decision_time.clamp_to_past(current.at_s) + STANDBY_REPORT_TIMEOUT_S
+    if decision_time.wall_s < until_s and awaits_standbys(view, found, current.cause):
         return DecisionResult(next_check_s=until_s)
-    return _with_newest_replica(placement_state, group, now, found, accepted, decision_time)
+    return _with_newest_replica(placement_state, group, current, found, accepted, decision_time)
 
 
 def _with_newest_replica(
     placement_state: PlacementState,
     group: GroupSpec,
-    now: Assignment,
+    current: Assignment,
     found: ReplicaReports,
     accepted: Reason | None,
     decision_time: DecisionTime,
@@ -146,15 +152,15 @@ def _with_newest_replica(
     `accepted` says who has accepted data loss. It is None if no change is lost.
     """
     view = placement_state.view
-    policy = policy_of(view, found.spec)
+    policy = durability_policy_of(view, found.spec)
     positions = without_never_primary(found.record, found.positions, policy)
     if not positions:
         barred = (Reason(code="never_primary", node=node, subject=found.spec.name) for node in sorted(found.positions))
         return DecisionResult(waits=(*missing_reasons(view, found), *barred))
-    others = {node: position for node, position in positions.items() if node != now.owner}
-    if now.cause == "returned" and others and not missing_reports(found.record, others):
+    others = {node: position for node, position in positions.items() if node != current.owner}
+    if current.cause == "returned" and others and not missing_reports(found.record, others):
         positions = others  # the failed primary can be the newest, although it has acknowledged nothing that they lack
-    positions = positions if accepted is not None else without_given_up(found.record, positions)
+    positions = positions if accepted is not None else without_discarded(found.record, positions)
     top = max(positions.values())
     against = {
         node: placement_violation(placement_state, group, node)
@@ -165,19 +171,19 @@ def _with_newest_replica(
     if not able:
         return DecisionResult(waits=tuple(reason for reason in against.values() if reason is not None))
     ranked = tuple(
-        candidate.node for candidate in place(placement_state, group, "failover", owner=now.owner).candidates
+        candidate.node for candidate in rank_nodes(placement_state, group, "failover", owner=current.owner).candidates
     )
-    owner = newest(able, [node for node in (now.to, *ranked) if node not in policy.never_primary])
+    owner = max_advanced(able, [node for node in (current.to, *ranked) if node not in policy.never_primary])
     has_everything = accepted is None and found.spec.keeps_acknowledged_changes
     chosen = Reason(code="has_every_change" if has_everything else "newest_answer", node=owner, subject=found.spec.name)
     why = (chosen,) if accepted is None else (*missing_reasons(view, found), accepted, chosen)
-    made = run_assignment(view, now, owner, now.cause, (*now.reasons, *why), decision_time)
-    made = replace(made, returns_to=now.returns_to)
+    made = run_assignment(view, current, owner, current.cause, (*current.reasons, *why), decision_time)
+    made = replace(made, returns_to=current.returns_to)
     record = with_new_primary(found.record, owner, positions, policy, after_loss=accepted is not None)
     return DecisionResult((Decision(made, None, (owner,), NewPrimary(found.spec.id, record)),))
 
 
-def _accepted_loss(view: ClusterView, spec: ResourceSpec, now: Assignment) -> Reason | None:
+def _accepted_loss(view: ClusterView, spec: ResourceSpec, current: Assignment) -> Reason | None:
     """Return why changes may be lost under this assignment; None if the group must wait for the missing replicas.
 
     An operator's decision holds only if each previous primary is proved to have stopped. A primary that is only paused
@@ -186,7 +192,7 @@ def _accepted_loss(view: ClusterView, spec: ResourceSpec, now: Assignment) -> Re
     """
     if spec.acceptable_loss == "any":
         return Reason(code="loss_acceptable", subject=spec.name)
-    accepted = view.intent(now.group).accepted_loss
-    if accepted is None or accepted.number != now.number or missing_proofs_for_loss(view, now.group):
+    accepted = view.intent(current.group).accepted_loss
+    if accepted is None or accepted.number != current.number or missing_proofs_for_loss(view, current.group):
         return None
     return Reason(code="loss_accepted", subject=accepted.author, detail=accepted.reason)

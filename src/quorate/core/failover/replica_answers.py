@@ -41,23 +41,25 @@ def replicated_resource(view: ClusterView, group: str) -> ResourceSpec | None:
     return next((spec for spec in view.resources_of.get(group, {}).values() if spec.is_replicated), None)
 
 
-def replica_reports(view: ClusterView, now: Assignment) -> ReplicaReports | None:
-    """Return the reports under the assignment `now` of the phase *choose*; None if nothing is replicated.
+def replica_reports(view: ClusterView, current: Assignment) -> ReplicaReports | None:
+    """Return the reports under the assignment `current` of the phase *choose*; None if nothing is replicated.
 
     Only nodes that are up count: a replica that has reported and then died can no longer be chosen.
     """
-    spec = replicated_resource(view, now.group)
+    spec = replicated_resource(view, current.group)
     known = view.replication.get(spec.id) if spec is not None else None
     if spec is None or known is None:
         return None
-    positions = reported_positions(replica_statuses(view, spec.id), known.record, now.number)
+    positions = reported_positions(replica_statuses(view, spec.id), known.record, current.number)
     missing = missing_reports(known.record, positions)
     if not positions and not missing:
-        missing = (MissingReports(primary=now.owner, nodes=(), needed=0),)
+        missing = (MissingReports(primary=current.owner, nodes=(), needed=0),)
     return ReplicaReports(spec=spec, record=known.record, positions=positions, missing=missing)
 
 
-def report_deadline_s(view: ClusterView, now: Assignment, found: ReplicaReports, decision_time: DecisionTime) -> float:
+def report_deadline_s(
+    view: ClusterView, current: Assignment, found: ReplicaReports, decision_time: DecisionTime
+) -> float:
     """Return the wall-clock deadline for replicas that are up but have not reported; 0.0 if there are none."""
     up, statuses = view.authority.up(), view.replicas.get(found.spec.id, {})
     silent = (
@@ -70,11 +72,13 @@ def report_deadline_s(view: ClusterView, now: Assignment, found: ReplicaReports,
         and known.record.complete
         and known.record.data == found.record.data
     )
-    since_s = (max(decision_time.as_past(now.at_s), decision_time.up_since_s.get(node, 0.0)) for node in silent)
+    since_s = (
+        max(decision_time.clamp_to_past(current.at_s), decision_time.up_since_s.get(node, 0.0)) for node in silent
+    )
     return max((at_s + REPORT_TIMEOUT_S for at_s in since_s), default=0.0)
 
 
-def awaits_members(view: ClusterView, found: ReplicaReports, cause: str) -> bool:
+def awaits_standbys(view: ClusterView, found: ReplicaReports, cause: str) -> bool:
     """Return True if a healthy standby of the previous primary has not reported yet.
 
     After a switchover, the previous primary counts too. Otherwise the new one would start without this standby.
@@ -104,12 +108,12 @@ def nodes_that_lost_data(view: ClusterView, spec: ResourceSpec) -> tuple[int, ..
     )
 
 
-def primary_data_lost(view: ClusterView, now: Assignment) -> Reason | None:
+def primary_data_lost(view: ClusterView, current: Assignment) -> Reason | None:
     """Return a reason if the owner cannot start its replica as primary, because the replica has lost data."""
-    spec = replicated_resource(view, now.group)
-    if spec is None or now.owner not in nodes_that_lost_data(view, spec):
+    spec = replicated_resource(view, current.group)
+    if spec is None or current.owner not in nodes_that_lost_data(view, spec):
         return None
-    return Reason(code="replica_data_lost", node=now.owner, subject=spec.name)
+    return Reason(code="replica_data_lost", node=current.owner, subject=spec.name)
 
 
 def replica_statuses(view: ClusterView, resource: str) -> dict[int, ReplicaStatus]:

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.required_proof import required_level
-from quorate.core.fencing.targets import levels_of
-from quorate.core.fencing.watchdog_proof import timeout_of
+from quorate.core.fencing.targets import fence_levels
+from quorate.core.fencing.watchdog_proof import watchdog_timeout_s
 from quorate.model.fencing import FenceDevice
 from quorate.model.resources.proofs import ProofLevel
 
 
-def lacks_secrets(device: FenceDevice) -> tuple[str, ...]:
+def missing_secrets(device: FenceDevice) -> tuple[str, ...]:
     """Return the secret parameters of a device whose values are missing, for example after a restore."""
     return tuple(sorted(name for name, secret in device.secrets.items() if secret.missing))
 
@@ -21,10 +21,10 @@ def lacks_secrets(device: FenceDevice) -> tuple[str, ...]:
 def has_automatic_proof(view: ClusterView, node: int, level: ProofLevel) -> bool:
     """Return True if the cluster can get proof of this level for a lost `node` without an operator."""
     # A fence device gives the strongest proof, but it does not work without its password.
-    if any(not any(lacks_secrets(device) for device in level) for level in levels_of(view, node)):
+    if any(not any(missing_secrets(device) for device in level) for level in fence_levels(view, node)):
         return True
     member = view.authority.members.get(node)  # a node that is down is judged by its last incarnation
-    armed_s = timeout_of(view, node, member.record.incarnation) if member is not None else 0.0
+    armed_s = watchdog_timeout_s(view, node, member.record.incarnation) if member is not None else 0.0
     return level == "watchdog" and armed_s > 0.0
 
 

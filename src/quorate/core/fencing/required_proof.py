@@ -11,14 +11,14 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.unit_control import need_of_stop
+from quorate.core.unit_control import why_stop_is_needed
 from quorate.model.base import LocalValue
 from quorate.model.membership import Proof
 from quorate.model.resources.proofs import PROOF_LEVELS, ProofLevel
 from quorate.model.resources.replicated_disks import REPLICATED_DISK, device_of
 from quorate.model.resources.workload import ResourceSpec
 
-STRENGTH: Final[dict[Proof, int]] = {
+PROOF_STRENGTH: Final[dict[Proof, int]] = {
     "": 0,
     "lease_over": 0,
     "watchdog": 1,
@@ -40,16 +40,16 @@ class MissingProof(LocalValue):
     required_level: ProofLevel
 
 
-def meets(proof: Proof, level: ProofLevel) -> bool:
+def proof_satisfies(proof: Proof, level: ProofLevel) -> bool:
     """Return True if `proof` is at least as strong as `level` requires."""
-    return STRENGTH[proof] >= PROOF_LEVELS.index(level)
+    return PROOF_STRENGTH[proof] >= PROOF_LEVELS.index(level)
 
 
 def proof_for_resource(view: ClusterView, spec: ResourceSpec) -> ProofLevel:
     """Return the proof level that a resource requires. For a systemd unit, it depends on what the nodes report."""
     if _is_on_replicated_disk(view, spec):
         return "lease"  # each node writes to its own disk (decision 0267)
-    return "watchdog" if spec.required_proof == "lease" and need_of_stop(view, spec) else spec.required_proof
+    return "watchdog" if spec.required_proof == "lease" and why_stop_is_needed(view, spec) else spec.required_proof
 
 
 def _is_on_replicated_disk(view: ClusterView, spec: ResourceSpec) -> bool:
@@ -76,7 +76,7 @@ def missing_proof(view: ClusterView, group: str) -> MissingProof | None:
     if member is None or member.record.state == "up" or member.record.incarnation != known.record.incarnation:
         return None  # the owner was evicted, is still up in that incarnation, or is back in another incarnation
     level = required_level(view, group)
-    if meets(member.record.proof, level):
+    if proof_satisfies(member.record.proof, level):
         return None
     return MissingProof(known.record.owner, member.record.proof, level)
 
@@ -94,7 +94,7 @@ def missing_proofs_for_loss(view: ClusterView, group: str) -> tuple[MissingProof
     return tuple(
         MissingProof(node, member.record.proof, "fenced")
         for node, member in lost
-        if member is not None and member.record.state == "down" and not meets(member.record.proof, "fenced")
+        if member is not None and member.record.state == "down" and not proof_satisfies(member.record.proof, "fenced")
     )
 
 

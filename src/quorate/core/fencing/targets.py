@@ -25,10 +25,10 @@ from quorate.model.records import Guard, Put, Unchanged, guard
 ATTEMPTS_KEPT: Final = 20
 """The number of fence attempts that are kept for each node."""
 
-Level = tuple[FenceDevice, ...]
+FenceLevel = tuple[FenceDevice, ...]
 
 
-class Target(LocalValue):
+class FenceTarget(LocalValue):
     """A node that must be fenced, with its incarnation and the suspicion against it."""
 
     node: int
@@ -37,7 +37,7 @@ class Target(LocalValue):
     """The id of the suspicion; empty if the node is down already, but a group waits for a stronger proof."""
 
 
-def levels_of(view: ClusterView, node: int) -> tuple[Level, ...]:
+def fence_levels(view: ClusterView, node: int) -> tuple[FenceLevel, ...]:
     """Return the devices that can fence the node, by level; empty if no device can."""
     able = [known.record for known in view.fence_devices.values() if str(node) in known.record.plugs]
     numbers = sorted({device.level for device in able})
@@ -47,9 +47,9 @@ def levels_of(view: ClusterView, node: int) -> tuple[Level, ...]:
     )
 
 
-def targets(view: ClusterView, me: int, *, leads: bool) -> tuple[Target, ...]:
+def fence_targets(view: ClusterView, me: int, *, leads: bool) -> tuple[FenceTarget, ...]:
     """Return the nodes that this node must fence now, sorted by number."""
-    found: list[Target] = []
+    found: list[FenceTarget] = []
     left = view.authority.expulsions_left
     if left is not None:  # a node that was reported off and will be declared down counts already
         left -= sum(1 for known in view.authority.up().values() if attestation_of(known.record) is not None)
@@ -60,12 +60,12 @@ def targets(view: ClusterView, me: int, *, leads: bool) -> tuple[Target, ...]:
         if node == me or suspicion is None or attestation_of(known.record) is not None or _is_back(view, known.record):
             continue
         ours = suspicion.author == me and suspicion.epoch == view.authority.epoch
-        if (ours or leads) and levels_of(view, node):
-            found.append(Target(node, known.record.incarnation, suspicion.id))
+        if (ours or leads) and fence_levels(view, node):
+            found.append(FenceTarget(node, known.record.incarnation, suspicion.id))
     if leads:
         for node, known in sorted(view.authority.members.items()):
-            late = Target(node, known.record.incarnation, "")
-            if levels_of(view, node) and is_still_target(view, late):
+            late = FenceTarget(node, known.record.incarnation, "")
+            if fence_levels(view, node) and is_still_target(view, late):
                 found.append(late)
     return tuple(found)
 
@@ -79,7 +79,7 @@ def _is_back(view: ClusterView, record: MemberRecord) -> bool:
     return join_request is not None and join_request.record.incarnation != record.incarnation
 
 
-def wait_before_fencing_s(view: ClusterView, target: Target, timings: Timings) -> float:
+def wait_before_fencing_s(view: ClusterView, target: FenceTarget, timings: Timings) -> float:
     """Return how long a node must have been suspected before a fence agent is called, in seconds.
 
     If only its heartbeats are blocked, the node is alive and clears the suspicion through the store. It gets two commit
@@ -92,7 +92,7 @@ def wait_before_fencing_s(view: ClusterView, target: Target, timings: Timings) -
     return timings.lease_s if blocked_pairs else 2 * timings.store_commit_timeout_s
 
 
-def action_in(level: Level, device: FenceDevice) -> FenceAction:
+def fence_action(level: FenceLevel, device: FenceDevice) -> FenceAction:
     """Return the action for a fence device: its configured action, or *off* if its level has several devices.
 
     A node with two power supplies must lose both. If they were power-cycled one after the other, it would never be off.
@@ -100,7 +100,7 @@ def action_in(level: Level, device: FenceDevice) -> FenceAction:
     return device.action if len(level) == 1 else "off"
 
 
-def is_still_target(view: ClusterView, target: Target) -> bool:
+def is_still_target(view: ClusterView, target: FenceTarget) -> bool:
     """Return True if the target must still be fenced, because it is still suspected.
 
     A node that is down remains a target while a group waits for a stronger proof, unless the node asks to be admitted.
@@ -112,7 +112,7 @@ def is_still_target(view: ClusterView, target: Target) -> bool:
     return bool(target.suspicion) or (node not in view.authority.joins and bool(groups_waiting_for_proof(view, node)))
 
 
-def is_unchanged(record: MemberRecord, target: Target) -> bool:
+def is_unchanged(record: MemberRecord, target: FenceTarget) -> bool:
     """Return True if the record still shows the target's incarnation and the suspicion against it.
 
     For a target without a suspicion, the record must say that the node is down, and have no attestation.
@@ -129,7 +129,7 @@ def is_unchanged(record: MemberRecord, target: Target) -> bool:
 
 
 def fencing_transaction(
-    view: ClusterView, target: Target, by: str, at: str
+    view: ClusterView, target: FenceTarget, by: str, at: str
 ) -> tuple[tuple[Guard, ...], tuple[Put, ...]]:
     """Return the transaction that records that a node was fenced; empty if the node must not be fenced any more."""
     if not is_still_target(view, target):
@@ -152,10 +152,12 @@ def attempt_transaction(
     previous = known.record.attempts if known is not None else ()
     made = FenceHistory(attempts=(*previous, attempt)[-ATTEMPTS_KEPT:])
     before: Guard = guard(key, known)
-    return (before, *view.authority.listing(node)), (Put(key, encode(made)),)
+    return (before, *view.authority.eviction_guards(node)), (Put(key, encode(made)),)
 
 
-def agent_inputs(device: FenceDevice, secrets: Mapping[str, str], node: int, name: str, action: str) -> dict[str, str]:
+def agent_parameters(
+    device: FenceDevice, secrets: Mapping[str, str], node: int, name: str, action: str
+) -> dict[str, str]:
     """Return the parameters for a fence agent. Older fence agents call the plug `port`."""
     plug = device.plugs.get(str(node), "")
     named = {"plug": plug, "port": plug, "nodename": name} if plug else {}

@@ -20,19 +20,19 @@ from quorate.model.records import Guard, Put, Unchanged
 Transaction = tuple[tuple[Guard, ...], tuple[Put, ...]]
 
 
-def timeout_of(view: ClusterView, node: int, incarnation: str) -> float:
+def watchdog_timeout_s(view: ClusterView, node: int, incarnation: str) -> float:
     """Return the node's watchdog timeout in `incarnation`, in seconds; 0.0 if no watchdog was armed."""
     known = view.watchdogs.get(node)
     return known.record.timeout_s if known is not None and known.record.incarnation == incarnation else 0.0
 
 
-class WatchdogClocks:
+class WatchdogTimers:
     """The coordinator's timers that say when the watchdog of each lost node has certainly reset it."""
 
     def __init__(self) -> None:
         self._begun: dict[tuple[int, str], float] = {}
 
-    def forget(self) -> None:
+    def reset(self) -> None:
         """Discard all timers, because this node is no longer the coordinator."""
         self._begun.clear()
 
@@ -45,7 +45,7 @@ class WatchdogClocks:
         waiting = {}
         for node, known in view.authority.members.items():
             record = known.record
-            timeout_s = timeout_of(view, node, record.incarnation)
+            timeout_s = watchdog_timeout_s(view, node, record.incarnation)
             lost = record.state == "down" and record.proof == "lease_over" and timeout_s > 0.0
             groups = groups_waiting_for_proof(view, node) if lost else ()
             if any((found := missing_proof(view, group)) and found.required_level == "watchdog" for group in groups):

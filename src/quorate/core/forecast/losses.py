@@ -15,15 +15,15 @@ from quorate.core.decision_time import DecisionTime
 from quorate.core.fencing.available_proof import has_automatic_proof
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.forecast.replicas import groups_losing_required_replicas
-from quorate.core.forecast.simulate import ForecastStep, Prediction, StepKind, UsualCourse, predict
-from quorate.core.quorum.outlook import further_losses_after, keeps_quorum_without, renews_without_store
+from quorate.core.forecast.simulate import Baseline, ForecastStep, Prediction, StepKind, predict
+from quorate.core.quorum.outlook import failure_tolerance_after, keeps_quorum_without, renews_without_store
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.membership import CoordinatorRecord, Proof
 from quorate.model.quorum.configuration import QUORUM_VOTER
 
 
-class Loss(LocalValue):
+class LossForecast(LocalValue):
     """The predicted result of losing the voters in `lost`."""
 
     lost: tuple[int, ...]
@@ -39,21 +39,23 @@ class Loss(LocalValue):
     """Ids of the groups that would keep their primary, but lose a standby without which their commits block."""
 
 
-def loss_of(
+def predict_loss(
     view: ClusterView,
     lost: Iterable[int],
     decision_time: DecisionTime,
-    usual: UsualCourse | None = None,
+    usual: Baseline | None = None,
     *,
     needs_majority: bool = True,
-) -> Loss:
+) -> LossForecast:
     """Return what would happen if the nodes in `lost`, or the quorum resource (`QUORUM_VOTER`), were lost now.
 
     If `needs_majority` is False, the cluster counts as able to decide without these voters.
     """
     lost_voters = tuple(sorted(set(lost)))
     keeps = not needs_majority or keeps_quorum_without(view, lost_voters)
-    changed_copy = view.copy_with_writes(writes_of_loss(view, {node for node in lost_voters if node != QUORUM_VOTER}))
+    changed_copy = view.copy_with_writes(
+        declare_down_writes(view, {node for node in lost_voters if node != QUORUM_VOTER})
+    )
     waiting = tuple(
         group
         for group in sorted(view.stored_groups)
@@ -65,12 +67,12 @@ def loss_of(
         view.authority.up().keys().isdisjoint(lost_voters) and renews_without_store(view, view.authority.up())
     )
     commits_wait = groups_losing_required_replicas(view, changed_copy)
-    found = predict(view, changed_copy, decision_time, leads=leads, leases_expire=leases_end, usual=usual)
-    return Loss(
+    found = predict(view, changed_copy, decision_time, leads=leads, leases_expire=leases_end, baseline=usual)
+    return LossForecast(
         lost_voters,
         keeps,
         found,
-        further_losses_after(view, frozenset(lost_voters)),
+        failure_tolerance_after(view, frozenset(lost_voters)),
         waiting,
         tuple(_moved(view, changed_copy, found)),
         commits_wait,
@@ -103,7 +105,7 @@ def _moved(before: ClusterView, after: ClusterView, found: Prediction) -> Iterat
         yield ForecastStep(group, what, source, target, cause, reasons, delays=decided.delays if decided else ())
 
 
-def writes_of_loss(view: ClusterView, lost: set[int]) -> list[tuple[str, bytes]]:
+def declare_down_writes(view: ClusterView, lost: set[int]) -> list[tuple[str, bytes]]:
     """Return the writes, as (key, value), with which the cluster would declare these nodes down."""
     up = view.authority.up()
     made: list[tuple[str, bytes]] = []

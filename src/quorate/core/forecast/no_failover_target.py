@@ -15,10 +15,10 @@ from typing import Final
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
-from quorate.core.forecast.losses import loss_of
-from quorate.core.forecast.simulate import usual_course
+from quorate.core.forecast.losses import predict_loss
+from quorate.core.forecast.simulate import predict_baseline
 from quorate.core.membership.quarantine import waiting_in_quarantine
-from quorate.core.placement.filters import Demands, companions, demands, rule_against
+from quorate.core.placement.filters import Requirements, affinity_nodes, requirements_of, violated_constraint
 from quorate.core.placement.preemption import groups_to_preempt, may_preempt
 from quorate.core.placement.state import PlacementState
 from quorate.model.base import LocalValue, replace
@@ -48,9 +48,9 @@ def find_groups_without_target(view: ClusterView, decision_time: DecisionTime) -
     up = view.authority.up().keys() & view.nodes.keys()
     if len(up) * len(view.groups) > MAX_FORECASTS:
         return search_groups_without_target(view, decision_time.wall_s)
-    usual, found = usual_course(view, decision_time), dict[int, tuple[str, ...]]()
+    usual, found = predict_baseline(view, decision_time), dict[int, tuple[str, ...]]()
     for node in sorted(up):
-        loss = loss_of(view, {node}, decision_time, usual, needs_majority=False)
+        loss = predict_loss(view, {node}, decision_time, usual, needs_majority=False)
         found[node] = tuple(
             one.group
             for one in loss.prediction.unserved
@@ -96,17 +96,17 @@ class _TargetSearch:
 
     def __post_init__(self) -> None:
         load = self.placement_state.occupancy.load
-        self.nodes = sorted(self.placement_state.able, key=lambda node: (load(node).groups, node))
+        self.nodes = sorted(self.placement_state.available, key=lambda node: (load(node).groups, node))
         self.nodes += waiting_in_quarantine(self.placement_state.view, self.placement_state.wall_s)
 
     def has_other_target(self, group: GroupSpec, owner: int) -> bool | None:
         """Return True if another node could take the group; None if no more checks are allowed."""
         placement_state = self.placement_state
-        if group.affinity_enforced and companions(placement_state, group) == {owner}:
+        if group.affinity_enforced and affinity_nodes(placement_state, group) == {owner}:
             # the colocated groups would be lost with this one, and move together with it
             group = replace(group, affinity_enforced=False)
-        requirements = demands(placement_state, group, runs=True, room=True)
-        if requirements.none:
+        requirements = requirements_of(placement_state, group, runs=True, room=True)
+        if requirements.is_unconstrained:
             return any(node != owner for node in self.nodes)
         classes = (group.anti_affinity_class_names, group.separation_level) if requirements.keeps_out else ()
         mates = group.affinity_class_names if group.affinity_enforced else ()
@@ -116,14 +116,14 @@ class _TargetSearch:
                 return None
             preempts = may_preempt(placement_state, group)
             self.known[shape] = any(
-                self._takes(group, requirements, node, preempts) for node in self.nodes if node != owner
+                self._can_take(group, requirements, node, preempts) for node in self.nodes if node != owner
             )
         return self.known[shape]
 
-    def _takes(self, group: GroupSpec, requirements: Demands, node: int, preempts: bool) -> bool:
+    def _can_take(self, group: GroupSpec, requirements: Requirements, node: int, preempts: bool) -> bool:
         """Return True if the node has room for the group, or if groups of lower priority could make room there."""
         self.checks_left -= 1
-        against = rule_against(self.placement_state, group, node, requirements)
+        against = violated_constraint(self.placement_state, group, node, requirements)
         if against is None or not preempts or against.code != "lacks_capacity":
             return against is None
         if self._lowest(node) >= group.priority:

@@ -5,50 +5,52 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.explain.commits import missing_after
+from quorate.core.explain.commits import missing_standbys
 from quorate.core.failover.decision import NewPrimary
 from quorate.core.failover.replica_answers import replica_statuses, replicated_resource
-from quorate.core.placement.replicas import has_replica, is_far_behind, is_stalled, lag_of, report_of_primary
+from quorate.core.placement.replicas import has_replica, is_far_behind, is_stalled, lag_of, primary_status
 from quorate.core.replication.choice import missing_reports
 from quorate.model import keys
 from quorate.model.base import Value, replace
 from quorate.model.resources.workload import Assignment, Reason
 
 
-def predicted_reports(view: ClusterView, now: Assignment) -> Iterator[tuple[str, Value]]:
-    """Yield the key and the expected status of each replica, for the *choose* assignment `now`.
+def predicted_reports(view: ClusterView, assignment: Assignment) -> Iterator[tuple[str, Value]]:
+    """Yield the key and the expected status of each replica, for the *choose* assignment `assignment`.
 
     Every intact replica on a node that is up reports. The replicas on which the primary relies have all changes
     (decision 0202), and so do all its standbys if it was stopped cleanly. A replica that lags far behind is expected to
     have less, unless no other one is left.
     """
-    spec = replicated_resource(view, now.group)
+    spec = replicated_resource(view, assignment.group)
     known = view.replication.get(spec.id) if spec is not None else None
     if spec is None or known is None:
         return
-    record, primary = known.record, report_of_primary(view, spec)
+    record, primary = known.record, primary_status(view, spec)
     intact = {
         node: status
         for node, status in replica_statuses(view, spec.id).items()
         if status.is_intact(record.data) and has_replica(view, spec, node)
     }
-    followers = primary.followers if primary is not None and view.owner_is_up(now) else ()
+    followers = primary.followers if primary is not None and view.owner_is_up(assignment) else ()
     current = {node for node in intact if record.relies_on(node) or node in followers}
     newest = max((intact[node].highest for node in current), default=())
     current = {node for node in current if not is_far_behind(view, spec, node)} or current
     for node, reported in sorted(intact.items()):
         position = newest if node in current else reported.highest[:1] if current else reported.highest
-        report = replace(reported, number=now.number, position=position, highest=position, is_exact=True)
+        report = replace(reported, number=assignment.number, position=position, highest=position, is_exact=True)
         yield keys.status_replica(node, spec.id), report
 
 
 def groups_losing_required_replicas(before: ClusterView, after: ClusterView) -> tuple[str, ...]:
     """Return the groups whose primary still runs in `after`, but whose commits have begun to block."""
     specs = (after.resources[one].record for one in after.replication.keys() & after.resources.keys())
-    return tuple(sorted(spec.group for spec in specs if missing_after(after, spec) and not missing_after(before, spec)))
+    return tuple(
+        sorted(spec.group for spec in specs if missing_standbys(after, spec) and not missing_standbys(before, spec))
+    )
 
 
-def delays(view: ClusterView, chosen: NewPrimary) -> Iterator[Reason]:
+def failover_delays(view: ClusterView, chosen: NewPrimary) -> Iterator[Reason]:
     """Yield what clients would wait for, before and after this choice is written."""
     spec, record = view.resources[chosen.resource].record, view.replication[chosen.resource].record
     statuses = replica_statuses(view, spec.id)

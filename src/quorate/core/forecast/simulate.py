@@ -20,9 +20,9 @@ from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.batch import decide_batch, intent_after
 from quorate.core.failover.decide import decide
 from quorate.core.failover.decision import Decision
-from quorate.core.forecast.replicas import delays, predicted_reports
+from quorate.core.forecast.replicas import failover_delays, predicted_reports
 from quorate.core.forecast.simulate_owner import has_nothing_to_do, simulate_assignment
-from quorate.core.membership.admission_rules import refusal
+from quorate.core.membership.admission_rules import admission_obstacle
 from quorate.core.membership.quarantine import waiting_in_quarantine
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.outlook import keeps_quorum_without
@@ -63,7 +63,7 @@ class ForecastStep(LocalValue):
     """What the clients of a database would wait for, beyond the stop and the start."""
 
 
-class Unserved(LocalValue):
+class UnservedGroup(LocalValue):
     """A group that should be online but is not at the end of the prediction, and what it waits for."""
 
     group: str
@@ -77,13 +77,13 @@ class Prediction(LocalValue):
     """The effects of a change, step by step. `settled` is False if the prediction did not converge."""
 
     steps: tuple[ForecastStep, ...]
-    unserved: tuple[Unserved, ...]
+    unserved: tuple[UnservedGroup, ...]
     settled: bool
-    waiting: tuple[Unserved, ...] = ()
+    waiting: tuple[UnservedGroup, ...] = ()
     """Groups that run as they should, but that would wait for a move because of the change."""
 
 
-class UsualCourse(LocalValue):
+class Baseline(LocalValue):
     """What would happen without any change. Several predictions for the same cache can share it."""
 
     steps: frozenset[tuple[str, StepKind, int, int]]
@@ -92,10 +92,10 @@ class UsualCourse(LocalValue):
     """Groups that should be online now, but are not."""
 
 
-def usual_course(current_view: ClusterView, decision_time: DecisionTime) -> UsualCourse:
+def predict_baseline(current_view: ClusterView, decision_time: DecisionTime) -> Baseline:
     """Return what would happen without any change, to tell it apart from the effects of a change."""
-    steps = _Run(current_view.copy_with_writes(()), decision_time).forward(leads=True).steps
-    return UsualCourse(
+    steps = _Simulation(current_view.copy_with_writes(()), decision_time).forward(leads=True).steps
+    return Baseline(
         frozenset((step.group, step.what, step.source, step.target) for step in steps),
         frozenset(group for group in current_view.groups if _is_incomplete(current_view, group)),
     )
@@ -108,23 +108,23 @@ def predict(
     *,
     leads: bool = True,
     leases_expire: bool = False,
-    usual: UsualCourse | None = None,
+    baseline: Baseline | None = None,
 ) -> Prediction:
     """Predict the effects of a change. `changed_copy` is a copy of `current_view` that contains the change.
 
     This function modifies `changed_copy`. If `leads` is False, there is no coordinator, and only the owners act. If
-    `leases_expire` is True, no node can renew its lease, so every owner stops its groups. `usual` is the result of
-    `usual_course`, if the caller already has it.
+    `leases_expire` is True, no node can renew its lease, so every owner stops its groups. `baseline` is the result of
+    `predict_baseline`, if the caller already has it.
     """
-    usual = usual_course(current_view, decision_time) if usual is None else usual
-    found = _Run(changed_copy, decision_time).forward(leads=leads, leases_expire=leases_expire)
+    baseline = predict_baseline(current_view, decision_time) if baseline is None else baseline
+    found = _Simulation(changed_copy, decision_time).forward(leads=leads, leases_expire=leases_expire)
     placement_state = PlacementState(current_view, decision_time.wall_s)
     return Prediction(
         tuple(
-            replace(step, anyway=(step.group, step.what, step.source, step.target) in usual.steps)
+            replace(step, anyway=(step.group, step.what, step.source, step.target) in baseline.steps)
             for step in found.steps
         ),
-        tuple(replace(one, before=one.group in usual.incomplete) for one in found.unserved),
+        tuple(replace(one, before=one.group in baseline.incomplete) for one in found.unserved),
         found.settled,
         tuple(one for one in found.waiting if one.waits != _waits_now(placement_state, one.group, decision_time)),
     )
@@ -145,7 +145,7 @@ def _is_incomplete(view: ClusterView, group: str) -> bool:
     return bool(wanted) and (status is None or not is_as_desired(wanted, intent, status))
 
 
-class _Run:
+class _Simulation:
     """Runs one prediction on its own copy of the cache."""
 
     def __init__(self, view: ClusterView, decision_time: DecisionTime) -> None:
@@ -163,9 +163,9 @@ class _Run:
         view = self.view
         due = set(view.groups)
         self._declare_down_confirmed()
-        self._carry_out_assignments(due)
-        view.touched.clear()
-        view.touched_all = False
+        self._execute_assignments(due)
+        view.dirty.clear()
+        view.all_dirty = False
         settled = not leads
         self.decided = leads
         for _ in range(MAX_ROUNDS if leads else 0):
@@ -184,26 +184,26 @@ class _Run:
             for decision in batch.decisions:
                 self._add_decision_step(decision)
                 self._add_delays(decision)
-            self._write(change for decision in batch.decisions for change in self._written(decision))
-            self._carry_out_assignments({decision.assignment.group for decision in batch.decisions})
-            due = set(batch.postponed) | view.touched | {group for group, waits in self.waits.items() if waits}
-            due |= view.followers_of(due)
-            view.touched.clear()
+            self._write(change for decision in batch.decisions for change in self._writes_for(decision))
+            self._execute_assignments({decision.assignment.group for decision in batch.decisions})
+            due = set(batch.postponed) | view.dirty | {group for group, waits in self.waits.items() if waits}
+            due |= view.groups_affected_by(due)
+            view.dirty.clear()
         if leases_expire:
             self._stop_nodes(sorted(view.authority.up()), "ended")
         unserved = tuple(
-            Unserved(group, known.record.owner if known is not None else 0, self._why(group), before=False)
+            UnservedGroup(group, known.record.owner if known is not None else 0, self._why(group), before=False)
             for group in sorted(view.groups, key=lambda group: view.groups[group].record.name.casefold())
             if _is_incomplete(view, group)
             for known in [view.assignments.get(group)]
         )
         lacking = {one.group for one in unserved}
         waiting = tuple(
-            Unserved(
+            UnservedGroup(
                 group, view.assignments[own[0]].record.owner if own == [group] else waits[0].node, waits, before=False
             )
             for group, waits in sorted(self.waits.items())
-            if waits and (own := view.running_as(group)) and group not in lacking
+            if waits and (own := view.assigned_ids(group)) and group not in lacking
         )
         return Prediction(tuple(self.steps), unserved, settled, waiting)
 
@@ -224,7 +224,7 @@ class _Run:
         view, wall_s = self.view, self.decision_time.wall_s
         records: list[tuple[str, Value | None]] = []
         for node in waiting_in_quarantine(view, wall_s):
-            if refusal(view, node, wall_s) is None:
+            if admission_obstacle(view, node, wall_s) is None:
                 admitted = MemberRecord(
                     node=node, state="up", incarnation=view.authority.joins[node].record.incarnation
                 )
@@ -252,9 +252,9 @@ class _Run:
 
     def _stop_groups_of(self, node: int, incarnation: str) -> None:
         for group, known in sorted(self.view.assignments.items()):
-            now = known.record
-            if now.owner == node and now.incarnation == incarnation and group in self.view.groups:
-                self._carry_out(group, altered(now, phase="stop"))
+            assignment = known.record
+            if assignment.owner == node and assignment.incarnation == incarnation and group in self.view.groups:
+                self._execute(group, altered(assignment, phase="stop"))
 
     def _has_coordinator(self) -> bool:
         """Return True if a node is up and has a majority, so that it can decide as coordinator."""
@@ -274,7 +274,7 @@ class _Run:
 
     # ---------------------------------------------------------------- decisions
 
-    def _written(self, decision: Decision) -> Iterable[tuple[str, Value | None]]:
+    def _writes_for(self, decision: Decision) -> Iterable[tuple[str, Value | None]]:
         made = decision.assignment
         yield keys.ASSIGNMENT + made.group, None if decision.removes else made
         intent = intent_after(self.view, decision)
@@ -313,7 +313,7 @@ class _Run:
         if decision.new_primary is not None:
             group = decision.assignment.group
             last = max(at for at, step in enumerate(self.steps) if step.group == group and not step.resources)
-            self.steps[last] = replace(self.steps[last], delays=tuple(delays(self.view, decision.new_primary)))
+            self.steps[last] = replace(self.steps[last], delays=tuple(failover_delays(self.view, decision.new_primary)))
 
     def _has_stopped_for(self, choice: Assignment) -> bool:
         """Return True if the choice of a primary is the second half of a move, whose first step was reported."""
@@ -325,23 +325,25 @@ class _Run:
 
     # ---------------------------------------------------------------- owners
 
-    def _carry_out_assignments(self, groups: Iterable[str]) -> None:
+    def _execute_assignments(self, groups: Iterable[str]) -> None:
         """Let the live owners of these groups execute their assignments instantly."""
         statuses: list[tuple[str, Value]] = []
         for group in sorted(groups):
             known = self.view.assignments.get(group)
             if known is None or group not in self.view.groups or not self.view.owner_is_up(known.record):
                 continue
-            now = known.record
-            if has_nothing_to_do(self.view, now):
+            assignment = known.record
+            if has_nothing_to_do(self.view, assignment):
                 continue
-            statuses.append((keys.status_group(now.owner, group), self._carry_out(group, now)))
+            statuses.append((keys.status_group(assignment.owner, group), self._execute(group, assignment)))
         self._write(statuses)
 
-    def _carry_out(self, group: str, now: Assignment) -> Value:
+    def _execute(self, group: str, assignment: Assignment) -> Value:
         """Execute an assignment as its owner would, and return the owner's final status of the group."""
-        status, done = simulate_assignment(self.view, now, self.decision_time.wall_s)
-        self.steps += [ForecastStep(group, one.what, now.owner, now.owner, resources=one.resources) for one in done]
+        status, done = simulate_assignment(self.view, assignment, self.decision_time.wall_s)
+        self.steps += [
+            ForecastStep(group, one.what, assignment.owner, assignment.owner, resources=one.resources) for one in done
+        ]
         return status
 
     def _write(self, records: Iterable[tuple[str, Value | None]]) -> None:

@@ -11,10 +11,10 @@ from collections.abc import Mapping
 from typing import Final, Literal
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.failover.maintenance import in_maintenance
-from quorate.core.group_run.commands import BringOnline, Command, ForceOffline, Respecify, TakeOffline
+from quorate.core.failover.maintenance import maintenance_reason
+from quorate.core.group_run.commands import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
 from quorate.core.group_run.probation import proven_anywhere
-from quorate.core.group_run.resource_maintenance import maintained
+from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.core.group_run.run import GroupRun
 from quorate.core.group_run.withdrawal import withdrawal_of
 from quorate.model.base import LocalValue, replace
@@ -33,19 +33,19 @@ class OwnerAction(LocalValue):
     resources: tuple[str, ...]
 
 
-def has_nothing_to_do(view: ClusterView, now: Assignment) -> bool:
+def has_nothing_to_do(view: ClusterView, assignment: Assignment) -> bool:
     """Return True if the owner would do nothing: the group is in its desired state, and no change is requested.
 
     This is only a fast path. The result can be False although the owner would do nothing.
     """
-    status = view.group_status(now)
-    members, intent = view.resources_of.get(now.group, {}), view.intent(now.group)
+    status = view.group_status(assignment)
+    members, intent = view.resources_of.get(assignment.group, {}), view.intent(assignment.group)
     if status is None or status.resources.keys() != members.keys() or status.clear_failures != intent.clear_failures:
         return False
-    if now.phase != "run":
+    if assignment.phase != "run":
         return status.stopped
     asked = any(
-        one.number == now.number and _handled_fail_request(status, r) != one.id for r, one in intent.fail.items()
+        one.number == assignment.number and _handled_fail_request(status, r) != one.id for r, one in intent.fail.items()
     )
     return not asked and all(
         known.state == ("online" if should_be_online(members[r], intent) else "offline") and not known.flags.embedded
@@ -59,29 +59,31 @@ def _handled_fail_request(status: GroupStatus, resource: str) -> str:
 
 
 def simulate_assignment(
-    view: ClusterView, now: Assignment, wall_s: float
+    view: ClusterView, assignment: Assignment, wall_s: float
 ) -> tuple[GroupStatus, tuple[OwnerAction, ...]]:
-    """Return the status that a group's owner reports after it has executed `now`, and what it stops and starts."""
-    run = GroupRun(now.group)
-    last_status = view.facts.get((now.owner, now.group))
-    if last_status is not None and last_status.record.incarnation == now.incarnation:
-        run.resume(last_status.record, 0.0, wall_s)
+    """Return the status that a group's owner reports after it has executed `assignment`, and what it stops and starts."""
+    run = GroupRun(assignment.group)
+    last_status = view.facts.get((assignment.owner, assignment.group))
+    if last_status is not None and last_status.record.incarnation == assignment.incarnation:
+        run.restore(last_status.record, 0.0, wall_s)
         for resource, known in last_status.record.resources.items():
             resource_run = run.resources[resource]
             resource_run.state = FINAL_STATE.get(known.state, known.state)
             resource_run.detail, resource_run.flags = known.detail, known.flags
-    members, intent = view.resources_of.get(now.group, {}), view.intent(now.group)
-    paused = view.node_intent(now.owner).paused
-    by_hand = in_maintenance(view, now.group, now.owner, wall_s) is not None
-    ignored_failures = frozenset(maintained(view, now.group, wall_s))
-    proven_digests = proven_anywhere(view, now.group)
+    members, intent = view.resources_of.get(assignment.group, {}), view.intent(assignment.group)
+    paused = view.node_intent(assignment.owner).paused
+    by_hand = maintenance_reason(view, assignment.group, assignment.owner, wall_s) is not None
+    ignored_failures = frozenset(resources_in_maintenance(view, assignment.group, wall_s))
+    proven_digests = proven_anywhere(view, assignment.group)
     reports = last_status.record.resources.values() if last_status is not None else ()
-    withdrawal = withdrawal_of(view, now) if any(one.withdrawn for one in reports) else None  # new starts succeed
+    withdrawal = (
+        withdrawal_of(view, assignment) if any(one.withdrawn for one in reports) else None
+    )  # new starts succeed
 
     def step(clock: float) -> tuple[tuple[Command, ...], GroupStatus, float | None]:
         return run.step(
             clock,
-            now,
+            assignment,
             members,
             intent,
             may_start=True,
@@ -109,7 +111,7 @@ def simulate_assignment(
             break
         clock = clock if actions else min(restarts)
         commands, status, _due = step(clock)
-    known_intent = view.intents.get(now.group)
+    known_intent = view.intents.get(assignment.group)
     return replace(status, intent=known_intent.revision if known_intent is not None else 0), tuple(done)
 
 
@@ -117,10 +119,10 @@ def _simulate_host(run: GroupRun, command: Command) -> OwnerAction | None:
     """Execute a command as the resource host would. Return None if nothing stops or starts."""
     match command:
         case BringOnline(spec=spec):
-            run.reported(spec.id, "online", "")
+            run.record_state(spec.id, "online", "")
             return OwnerAction("start", (spec.id,))
         case TakeOffline(resource=resource) | ForceOffline(resource=resource):
-            run.reported(resource, "offline", "")
+            run.record_state(resource, "offline", "")
             return OwnerAction("stop", (resource,))
-        case Respecify():
+        case UpdateSpec():
             return None

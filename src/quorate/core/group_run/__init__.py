@@ -7,8 +7,8 @@ resource hosts, and `resource_run` keeps the state of one resource.
 
 from __future__ import annotations
 
-from quorate.core.group_run.commands import BringOnline, Command, ForceOffline, Respecify, TakeOffline
+from quorate.core.group_run.commands import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
 from quorate.core.group_run.resource_run import ResourceRun
 from quorate.core.group_run.run import GroupRun
 
-__all__ = ["BringOnline", "Command", "ForceOffline", "GroupRun", "ResourceRun", "Respecify", "TakeOffline"]
+__all__ = ["BringOnline", "Command", "ForceOffline", "GroupRun", "ResourceRun", "TakeOffline", "UpdateSpec"]

@@ -35,7 +35,7 @@ class ForceOffline(LocalValue):
     token: int
 
 
-class Respecify(LocalValue):
+class UpdateSpec(LocalValue):
     """Command: apply a new spec to the resource without stopping it."""
 
     spec: ResourceSpec
@@ -43,4 +43,4 @@ class Respecify(LocalValue):
     """Whether the resource is in maintenance from now on; None if its maintenance does not change."""
 
 
-Command = BringOnline | TakeOffline | ForceOffline | Respecify
+Command = BringOnline | TakeOffline | ForceOffline | UpdateSpec

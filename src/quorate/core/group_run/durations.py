@@ -13,7 +13,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.model.base import LocalValue
 from quorate.model.resources.workload import ResourceSpec, ResourceStatus
 
-MOVES_LIVE: Final = "migrate_to"
+LIVE_MIGRATION_PROPERTY: Final = "migrate_to"
 """The property that marks live migration. The downtime of such a resource does not follow from its last stop."""
 
 
@@ -27,7 +27,7 @@ class Durations(LocalValue):
 def last_durations(view: ClusterView, group: str) -> dict[str, Durations]:
     """Return the durations that the last owner of each resource of the group has reported."""
     found: dict[str, ResourceStatus] = {}
-    for _, report in view.reports_about(group):
+    for _, report in view.group_statuses(group):
         for resource, reported in report.resources.items():
             newest = found.get(resource)
             if (reported.start_ms or reported.stop_ms) and (
@@ -54,7 +54,7 @@ def interruption_ms(
     """
     if not stopped or not started or not {*stopped, *started} <= members.keys() & durations.keys():
         return 0
-    if any(MOVES_LIVE in members[resource].properties for resource in stopped):
+    if any(LIVE_MIGRATION_PROPERTY in members[resource].properties for resource in stopped):
         return 0
     earlier = {resource: _earlier(members[resource]) for resource in (*stopped, *started)}
     later: dict[str, set[str]] = {}

@@ -13,7 +13,7 @@ from quorate.core.group_run.resource_run import ResourceRun
 from quorate.model.resources.workload import STOPPED_STATES, GroupIntent, Reason, ResourceSpec
 from quorate.model.shown_text import counted
 
-EMBEDDED_AGAIN_S: Final = 3600.0
+EMBEDDED_FAILURE_WINDOW_S: Final = 3600.0
 """A second embedded failure within this many seconds is final, and gets no restart (behaviours 03 §14.3)."""
 
 
@@ -43,9 +43,9 @@ def terminate_failed(
             run.last_fail_request = request.id
             run.fail(f"{request.author or 'somebody'} requested this failure")
         elif not run.failing and run.flags.embedded and _recovers(spec) and resource not in ignored_failures:
-            again = run.embedded_at is not None and now - run.embedded_at < EMBEDDED_AGAIN_S
+            again = run.embedded_at is not None and now - run.embedded_at < EMBEDDED_FAILURE_WINDOW_S
             run.embedded_at = now
-            run.fail(f"something inside the resource failed: {run.flags.embedded}", for_good=again)
+            run.fail(f"something inside the resource failed: {run.flags.embedded}", permanently=again)
         elif not run.failing:
             _fail_by_check(spec, run, now)
         if run.failing:  # `failing` is still set if the command was lost with the connection to the host
@@ -74,7 +74,7 @@ def _fail_by_check(spec: ResourceSpec, run: ResourceRun, now: float) -> None:
         run.fail(f"the health check {spec.health_check} failed{times}: {check.problem}")
         return
     allowed_s = spec.health_check_start_ms / 1000
-    run.counts = restart_policy.without_time(run.counts, allowed_s, now)
+    run.counts = restart_policy.exclude_time(run.counts, allowed_s, now)
     run.fail(
         f"the health check {spec.health_check} did not pass within {allowed_s:g} s after the start "
         f"(health_check_start_ms): {check.problem}"
@@ -85,7 +85,7 @@ def _recovers(spec: ResourceSpec) -> bool:
     return spec.embedded_failure_action == "recover" and spec.restart_action != 0
 
 
-def gives_up(
+def failover_reason(
     members: Mapping[str, ResourceSpec],
     runs: Mapping[str, ResourceRun],
     wanted: Mapping[str, bool],
@@ -106,7 +106,9 @@ def gives_up(
         # the states are written in full, so that the type checker narrows the type
         if run.state not in ("failed", "cannot_here", "cannot_anywhere"):
             continue
-        if not restart_policy.gives_up(run.counts, spec, run.state) or not resource_order.affects_group(resource):
+        if not restart_policy.requires_failover(run.counts, spec, run.state) or not resource_order.affects_group(
+            resource
+        ):
             continue
         if run.state == "cannot_here":
             return Reason(code="cannot_come_online_here", subject=spec.name, detail=run.detail)

@@ -30,7 +30,7 @@ class ResourceOrder:
         self._runs = runs
         self._wanted = wanted
         self._paused = paused
-        self._users: dict[str, list[tuple[ResourceSpec, tuple[str, ...]]]] = {}
+        self._dependents: dict[str, list[tuple[ResourceSpec, tuple[str, ...]]]] = {}
         """For each resource: the resources that depend on it, each with the part of its dependency expression that
         names it."""
         self._later: dict[str, list[ResourceSpec]] = {}
@@ -38,7 +38,7 @@ class ResourceOrder:
         for spec in members.values():
             for part in spec.depends_on:
                 for provider in part:
-                    self._users.setdefault(provider, []).append((spec, part))
+                    self._dependents.setdefault(provider, []).append((spec, part))
             for earlier in spec.starts_after:
                 self._later.setdefault(earlier, []).append(spec)
         self._will_start_known: dict[str, bool] = {}
@@ -124,7 +124,7 @@ class ResourceOrder:
 
     def _needing(self, resource: str) -> Iterator[ResourceSpec]:
         """Return the resources that depend on `resource` and have no online alternative to it."""
-        for other, part in self._users.get(resource, ()):
+        for other, part in self._dependents.get(resource, ()):
             if not any(p != resource and p in self._runs and self._runs[p].state == "online" for p in part):
                 yield other
 
@@ -147,13 +147,13 @@ class ResourceOrder:
         return self._affects_group_known[resource]
 
     def _find_affects_group(self, resource: str) -> bool:
-        users = [(other, part) for other, part in self._users.get(resource, ()) if self._wanted[other.id]]
-        has_alternative = [any(self._may_come_online(p) for p in part if p != resource) for _, part in users]
+        dependents = [(other, part) for other, part in self._dependents.get(resource, ()) if self._wanted[other.id]]
+        has_alternative = [any(self._may_come_online(p) for p in part if p != resource) for _, part in dependents]
         if self._members[resource].critical and not self._has_substitute(resource):
             return True
         return any(
             not has_other_provider and self.affects_group(other.id)
-            for (other, _), has_other_provider in zip(users, has_alternative, strict=True)
+            for (other, _), has_other_provider in zip(dependents, has_alternative, strict=True)
         )
 
     def is_spare(self, resource: str) -> bool:
@@ -182,10 +182,10 @@ class ResourceOrder:
         """Return True if each dependent of the resource has an alternative to it, or has a substitute itself."""
         if resource not in self._has_substitute_known:
             self._has_substitute_known[resource] = False  # in case of a dependency cycle
-            users = [(other, part) for other, part in self._users.get(resource, ()) if self._wanted[other.id]]
-            self._has_substitute_known[resource] = bool(users) and all(
+            dependents = [(other, part) for other, part in self._dependents.get(resource, ()) if self._wanted[other.id]]
+            self._has_substitute_known[resource] = bool(dependents) and all(
                 any(self._may_come_online(p) for p in part if p != resource) or self._has_substitute(other.id)
-                for other, part in users
+                for other, part in dependents
             )
         return self._has_substitute_known[resource]
 

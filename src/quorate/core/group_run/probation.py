@@ -18,8 +18,8 @@ def proven_anywhere(view: ClusterView, group: str) -> dict[str, frozenset[str]]:
     """
     found: dict[str, frozenset[str]] = {}
     node = instance_node(group)
-    instances = view.running_as(stored_id(group)) if node else [group]  # proven in one instance means in all
-    for _, report in (one for instance in instances for one in view.reports_about(instance)):
+    instances = view.assigned_ids(stored_id(group)) if node else [group]  # proven in one instance means in all
+    for _, report in (one for instance in instances for one in view.group_statuses(instance)):
         for own, status in report.resources.items():
             if status.proven_digests:
                 resource = instance_id(stored_id(own), node) if node else own

@@ -13,13 +13,15 @@ from quorate.core.cluster_view import ClusterView
 from quorate.model.maintenance import ResourceMaintenance
 from quorate.model.resources.workload import Assignment, GroupIntent
 
-NONE: Mapping[str, ResourceMaintenance] = MappingProxyType({})
+NO_MAINTENANCE: Mapping[str, ResourceMaintenance] = MappingProxyType({})
 
 
-def in_force(intent: GroupIntent, assignment: Assignment | None, wall_s: float) -> Mapping[str, ResourceMaintenance]:
+def active_maintenance(
+    intent: GroupIntent, assignment: Assignment | None, wall_s: float
+) -> Mapping[str, ResourceMaintenance]:
     """Return the maintenance that is in effect now for each resource of a group."""
     if assignment is None or not intent.resource_maintenance:
-        return NONE
+        return NO_MAINTENANCE
     held = intent.resource_maintenance.items()
     return {resource: one for resource, one in held if one.number == assignment.number and not one.has_ended(wall_s)}
 
@@ -29,7 +31,7 @@ def next_resource_maintenance_end_s(active: Mapping[str, ResourceMaintenance]) -
     return min((one.until_s for one in active.values() if one.until_s), default=None)
 
 
-def maintained(view: ClusterView, group: str, wall_s: float) -> Mapping[str, ResourceMaintenance]:
+def resources_in_maintenance(view: ClusterView, group: str, wall_s: float) -> Mapping[str, ResourceMaintenance]:
     """Return the maintenance of each resource of a group that is in maintenance, according to the cache."""
     known = view.assignments.get(group)
-    return in_force(view.intent(group), known.record if known is not None else None, wall_s)
+    return active_maintenance(view.intent(group), known.record if known is not None else None, wall_s)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.core.group_run import restart_policy
-from quorate.core.group_run.restart_policy import Counts
+from quorate.core.group_run.restart_policy import RestartCounts
 from quorate.model.base import MutableState, field, replace
 from quorate.model.resources.health_check import CheckResult
 from quorate.model.resources.probation import DIGESTS_KEPT, check_id_of, digest_of, is_proven
@@ -34,7 +34,7 @@ class ResourceRun(MutableState):
     """
     detail: str = ""
     requested_state: str = ""
-    counts: Counts = field(default_factory=Counts)
+    counts: RestartCounts = field(default_factory=RestartCounts)
     failures: int = 0
     """How often the resource has failed since the counts were last cleared, including failed restarts and first
     starts."""
@@ -49,7 +49,7 @@ class ResourceRun(MutableState):
     flags: ResourceFlags = NO_FLAGS
     failing: str = ""
     """Why the resource is being terminated as failed; empty if it is not."""
-    failing_for_good: bool = False
+    failing_permanently: bool = False
     is_spare: bool = False
     """As in `ResourceStatus`."""
     withdrawn: Reason | None = None
@@ -85,14 +85,14 @@ class ResourceRun(MutableState):
     stopping_since: float | None = None
     """When the owner told the host to stop the resource gracefully; None if the host is not doing so."""
 
-    def enter(self, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS) -> None:
+    def set_state(self, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS) -> None:
         """Record a new state of the resource, reported by its host or caused by the host's exit."""
         self.flags = flags
         if self.failing and state in STOPPED_STATES:
             state, detail = ("failed", self.failing) if state == "offline" else (state, detail)
-            if self.failing_for_good:
+            if self.failing_permanently:
                 self.counts = replace(self.counts, no_restart_reason="exhausted")
-            self.failing, self.failing_for_good = "", False
+            self.failing, self.failing_permanently = "", False
         if state in FAILED_STATES and (self.requested_state == "online" or self.state not in FAILED_STATES):
             self.has_new_failure = True
             self.last_failure = detail
@@ -100,15 +100,15 @@ class ResourceRun(MutableState):
             self.failed_while_proven |= self.starting_digest in self.proven_digests
         if state == "online":
             self.failed_while_proven = False
-            self.counts = restart_policy.came_online(self.counts)
+            self.counts = restart_policy.after_online(self.counts)
         self.changed = self.changed or state != self.state
         self.state, self.detail, self.requested_state, self.known = state, detail, "", True
 
-    def fail(self, why: str, *, for_good: bool = False) -> None:
+    def fail(self, why: str, *, permanently: bool = False) -> None:
         """Record that the owner is terminating the resource, which then counts as failed."""
-        self.failing, self.failing_for_good, self.requested_state = why, for_good, "offline"
+        self.failing, self.failing_permanently, self.requested_state = why, permanently, "offline"
 
-    def take_spec(self, spec: ResourceSpec, proven_anywhere: frozenset[str]) -> None:
+    def update_spec(self, spec: ResourceSpec, proven_anywhere: frozenset[str]) -> None:
         """Record the resource's current spec, and whether the resource has been online with it.
 
         It may have been online on this node or, according to `proven_anywhere`, on another node.
@@ -143,7 +143,7 @@ class ResourceRun(MutableState):
             self.proven_checks = (self._check_proof, *self.proven_checks)[:DIGESTS_KEPT]
 
     @property
-    def runs_with(self) -> str:
+    def effective_digest(self) -> str:
         """The digest of the spec with which the resource runs, or would start."""
         return self.digest if self.known and self.state in STOPPED_STATES else self.starting_digest or self.digest
 
@@ -179,9 +179,9 @@ class ResourceRun(MutableState):
         """Count a failed resource as offline from now on, because it should be offline or may start again."""
         if self.state in FAILED_STATES:
             self.state, self.changed = "offline", True
-        self.counts = Counts(restarts=self.counts.restarts)
+        self.counts = RestartCounts(restarts=self.counts.restarts)
 
-    def measure(self, now: float) -> None:
+    def record_durations(self, now: float) -> None:
         """Record how long the resource took to start or to stop, if its host has reported completion."""
         if self.requested_state or self.state in CHANGING_STATES:
             return
@@ -194,15 +194,15 @@ class ResourceRun(MutableState):
     def clear_counts(self) -> None:
         """Clear the counts, after a change of the owner or a request to go online (behaviours 03 §7.3)."""
         self.count_as_offline()
-        self.counts, self.failures = Counts(), 0
+        self.counts, self.failures = RestartCounts(), 0
 
-    def resume(self, known: ResourceStatus, now: float, wall_s: float) -> None:
+    def restore(self, known: ResourceStatus, now: float, wall_s: float) -> None:
         """Restore the state from the last status of a previous daemon in this incarnation.
 
         All restarts in that status count as if they had happened now.
         """
         retry_at = now + max(known.retry_at_s - max(wall_s, known.failed_at_s), 0.0) if known.retry_at_s else None
-        self.counts = Counts(
+        self.counts = RestartCounts(
             restarts=(now,) * known.restarts,
             no_restart_reason="exhausted" if known.exhausted and known.state in FAILED_STATES else "",
             retry_at=retry_at,

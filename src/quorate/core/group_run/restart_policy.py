@@ -1,6 +1,6 @@
 """Decide what the owner does after a resource fails: restart it, retry later, or give up.
 
-The rules are those of behaviours 03 §7.3 and §7.4. `Counts` holds the policy's state for one resource. `update_counts`
+The rules are those of behaviours 03 §7.3 and §7.4. `RestartCounts` holds the policy's state for one resource. `update_counts`
 is called repeatedly while the resource is failed, and returns the new counts. `restart_at` says when to bring the
 resource online again. `no_restart_reason` says why no restart is left on this node:
 
@@ -30,7 +30,7 @@ A crash is often over after one restart. A database that needs time must not be 
 """
 FIRST_RETRY_S: Final = 30.0
 """The delay before the first late retry."""
-RECOVERED_S: Final = 600.0
+BACKOFF_RESET_S: Final = 600.0
 """If a resource works for this long after a late retry, the backoff is reset."""
 MAX_TRANSIENT: Final = 20
 TRANSIENT_PERIOD_S: Final = 900.0
@@ -39,7 +39,7 @@ RESTARTS_KEPT: Final = 10_000
 """The maximum number of restarts that are remembered. A higher restart threshold is never reached."""
 
 
-class Counts(LocalValue):
+class RestartCounts(LocalValue):
     """How often one node has restarted and retried one resource. All times are seconds on the node's clock."""
 
     restarts: tuple[float, ...] = ()
@@ -56,8 +56,8 @@ class Counts(LocalValue):
 
 
 def update_counts(
-    counts: Counts, spec: ResourceSpec, failure: Failure, now: float, *, paused: bool, is_transient: bool = False
-) -> Counts:
+    counts: RestartCounts, spec: ResourceSpec, failure: Failure, now: float, *, paused: bool, is_transient: bool = False
+) -> RestartCounts:
     """Return the new counts of a resource that has failed and that is not starting or stopping now."""
     if counts.no_restart_reason == "paused" and not paused:
         counts = replace(counts, no_restart_reason="")
@@ -68,7 +68,7 @@ def update_counts(
             return counts  # the restart is made now, or after the pause if it is a late retry
         # the node is paused, so this restart is not made and does not count
         counts = replace(counts, restart_at=None, restarts=counts.restarts[:-1])
-    if not counts.no_restart_reason and now - counts.started_at >= RECOVERED_S:
+    if not counts.no_restart_reason and now - counts.started_at >= BACKOFF_RESET_S:
         counts = replace(counts, retries=0)
     if failure != "failed" and not counts.no_restart_reason:
         counts = replace(counts, no_restart_reason="cannot")
@@ -83,7 +83,7 @@ def update_counts(
     return _after_new_failure(counts, spec, now, paused=paused)
 
 
-def _after_new_failure(counts: Counts, spec: ResourceSpec, now: float, *, paused: bool) -> Counts:
+def _after_new_failure(counts: RestartCounts, spec: ResourceSpec, now: float, *, paused: bool) -> RestartCounts:
     """Decide whether and when to restart a resource after a new failure."""
     period_s = spec.restart_period_ms / 1000
     restarts = tuple(at for at in counts.restarts if period_s == 0 or now - at < period_s)
@@ -98,17 +98,17 @@ def _after_new_failure(counts: Counts, spec: ResourceSpec, now: float, *, paused
     return _decide_late_retry(replace(counts, no_restart_reason="exhausted"), spec, now, paused=False)
 
 
-def _decide_late_retry(counts: Counts, spec: ResourceSpec, now: float, *, paused: bool) -> Counts:
+def _decide_late_retry(counts: RestartCounts, spec: ResourceSpec, now: float, *, paused: bool) -> RestartCounts:
     """Decide what to do if no restart is left: wait for the late retry, run it, or wait for an administrator."""
     if counts.retry_at is not None:
         due = now >= counts.retry_at and not paused
         return replace(counts, retry_at=None, restart_at=now, retries=counts.retries + 1) if due else counts
     if spec.restart_action == 0 or spec.retry_period_on_failure_ms == NEVER_MS:
         return counts
-    return replace(counts, retry_at=now + retry_pause_s(spec, counts.retries))
+    return replace(counts, retry_at=now + retry_backoff_s(spec, counts.retries))
 
 
-def retry_pause_s(spec: ResourceSpec, before: int) -> float:
+def retry_backoff_s(spec: ResourceSpec, before: int) -> float:
     """Return the backoff before a late retry in seconds, after `before` late retries."""
     return min(FIRST_RETRY_S * 2.0 ** min(before, 32), spec.retry_period_on_failure_ms / 1000)
 
@@ -126,12 +126,12 @@ def restart_delay_s(spec: ResourceSpec, before: int) -> float:
     return delay_ms / 1000
 
 
-def started(counts: Counts, now: float) -> Counts:
+def after_start(counts: RestartCounts, now: float) -> RestartCounts:
     """Return the counts after the owner has ordered the restart or retry that was due."""
     return replace(counts, restart_at=None, started_at=now)
 
 
-def without_time(counts: Counts, waited_s: float, now: float) -> Counts:
+def exclude_time(counts: RestartCounts, waited_s: float, now: float) -> RestartCounts:
     """Return the counts as if `waited_s` had not passed.
 
     If the time spent waiting for a start counted, the restarts of a slow resource would drop out of the restart period
@@ -140,14 +140,14 @@ def without_time(counts: Counts, waited_s: float, now: float) -> Counts:
     return replace(counts, restarts=tuple(min(at + waited_s, now) for at in counts.restarts))
 
 
-def came_online(counts: Counts) -> Counts:
+def after_online(counts: RestartCounts) -> RestartCounts:
     """Return the counts after the resource came online. Previous restarts still count within the restart period."""
-    return Counts(
+    return RestartCounts(
         restarts=counts.restarts, retries=counts.retries, started_at=counts.started_at, transient=counts.transient
     )
 
 
-def gives_up(counts: Counts, spec: ResourceSpec, failure: Failure) -> bool:
+def requires_failover(counts: RestartCounts, spec: ResourceSpec, failure: Failure) -> bool:
     """Return True if this resource alone makes the group fail over (RestartAction 2, or state 127)."""
     if failure == "cannot_here":
         return True

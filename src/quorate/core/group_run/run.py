@@ -1,7 +1,7 @@
 """Run one group on its owner: reconcile desired and reported states, by sending commands to the resource hosts.
 
 The rules are those of behaviours 03 §6 and §7. Each step acts on the current state, not on the last event. Each
-resource has at most one command in progress. `reported` and `host_lost` receive the events from the resource hosts.
+resource has at most one command in progress. `record_state` and `host_lost` receive the events from the resource hosts.
 """
 
 from __future__ import annotations
@@ -12,9 +12,9 @@ from types import MappingProxyType
 from typing import assert_never
 
 from quorate.core.group_run import restart_policy
-from quorate.core.group_run.commands import BringOnline, Command, ForceOffline, Respecify, TakeOffline
+from quorate.core.group_run.commands import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
 from quorate.core.group_run.durations import Durations
-from quorate.core.group_run.failing import gives_up, terminate_failed
+from quorate.core.group_run.failing import failover_reason, terminate_failed
 from quorate.core.group_run.order import ResourceOrder
 from quorate.core.group_run.resource_run import ResourceRun
 from quorate.core.group_run.withdrawal import Withdrawal
@@ -51,25 +51,25 @@ class GroupRun:
         """True if the group has not worked since it was created, or since a user started it."""
 
     @property
-    def begun(self) -> bool:
+    def is_initialized(self) -> bool:
         """True if `step` was called for this group, or if its state was restored from a previous daemon."""
         return self._number != 0
 
-    def resume(self, status: GroupStatus, now: float, wall_s: float = 0.0) -> None:
+    def restore(self, status: GroupStatus, now: float, wall_s: float = 0.0) -> None:
         """Restore the state of the group from the last status of a previous daemon in this incarnation."""
         self._number, self._cleared = status.number, status.clear_failures
         for resource, known in status.resources.items():
-            self.resources.setdefault(resource, ResourceRun()).resume(known, now, wall_s)
+            self.resources.setdefault(resource, ResourceRun()).restore(known, now, wall_s)
 
-    def recall_durations(self, durations: Mapping[str, Durations]) -> None:
+    def inherit_durations(self, durations: Mapping[str, Durations]) -> None:
         """Inherit the start and stop durations that previous owners have measured."""
         for resource, known in durations.items():
             run = self.resources.setdefault(resource, ResourceRun())
             run.start_ms, run.stop_ms = known.start_ms, known.stop_ms
 
-    def reported(self, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS) -> None:
+    def record_state(self, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS) -> None:
         """Record the state of a resource that its host reported."""
-        self.resources.setdefault(resource, ResourceRun()).enter(state, detail, flags)
+        self.resources.setdefault(resource, ResourceRun()).set_state(state, detail, flags)
 
     def contact_lost(self, resources: frozenset[str]) -> None:
         """Record that the connection to the host of these resources was lost.
@@ -84,7 +84,7 @@ class GroupRun:
         for resource in resources & self.resources.keys():
             run = self.resources[resource]
             if run.state not in STOPPED_STATES:
-                run.enter("failed", "the resource host of the resource exited")
+                run.set_state("failed", "the resource host of the resource exited")
             else:
                 run.requested_state, run.known = "", True
 
@@ -158,10 +158,10 @@ class GroupRun:
         """
         paused = paused or in_maintenance
         for run in self.resources.values():
-            run.measure(now)
+            run.record_durations(now)
         self._apply_assignment(assignment, members, intent, unknown)
         for resource, spec in members.items():
-            self.resources[resource].take_spec(spec, proven_anywhere.get(resource, frozenset()))
+            self.resources[resource].update_spec(spec, proven_anywhere.get(resource, frozenset()))
         self._prove_checks(now, members, intent, proven_anywhere)
         stopping = assignment.phase != "run"
         restarting = self._stopping_for_restart(assignment.number, intent)
@@ -179,7 +179,7 @@ class GroupRun:
         for resource, spec in members.items():
             run = self.resources[resource]
             if run.known and run.state == "unable_to_stop":
-                commands.append(Respecify(self.spec_for_host(spec)))  # the stop failure action may be new
+                commands.append(UpdateSpec(self.spec_for_host(spec)))  # the stop failure action may be new
             elif run.known and not run.requested_state:
                 starts = run.state == "offline" or (run.state in FAILED_STATES and _due(run, now))
                 ready = starts and wanted[resource] and may_start and not paused and resource_order.may_start(spec)
@@ -197,7 +197,7 @@ class GroupRun:
                 )
                 host_is_informed = run.state != "online" or run.flags.maintained == (resource in maintained)
                 if command is None and wanted[resource] and not host_is_informed:
-                    command = Respecify(self.spec_for_host(spec), maintained=resource in maintained)
+                    command = UpdateSpec(self.spec_for_host(spec), maintained=resource in maintained)
                 commands += [command] if command is not None else []
         for resource, run in self.resources.items():
             if resource not in members and not run.requested_state and run.state != "unable_to_stop":
@@ -205,7 +205,9 @@ class GroupRun:
                 commands.append(ForceOffline(resource, assignment.number))
         commands = [_with_promotion(command, promotions) for command in commands]
         self._note_times(commands, now)
-        why_leave = gives_up(members, self.resources, wanted, resource_order, is_first_start=self._is_first_start)
+        why_leave = failover_reason(
+            members, self.resources, wanted, resource_order, is_first_start=self._is_first_start
+        )
         status = GroupStatus(
             group=self.group,
             incarnation=assignment.incarnation,
@@ -263,7 +265,7 @@ class GroupRun:
     ) -> None:
         if checked := [spec for spec in members.values() if spec.health_check]:
             wanted = (r for r, spec in members.items() if should_be_online(spec, intent))
-            digest = group_digest_of({r: self.resources[r].runs_with for r in wanted})
+            digest = group_digest_of({r: self.resources[r].effective_digest for r in wanted})
             for spec in checked:
                 self.resources[spec.id].prove_check(spec, digest, proven_anywhere.get(spec.id, frozenset()), now)
 
@@ -275,7 +277,7 @@ class GroupRun:
                     self.resources[spec.id].starting_since = now
                 case TakeOffline(resource=resource):
                     self.resources[resource].stopping_since = now
-                case ForceOffline() | Respecify():
+                case ForceOffline() | UpdateSpec():
                     pass
                 case _:
                     assert_never(command)
@@ -356,7 +358,7 @@ class GroupRun:
             case "failed" | "cannot_here" | "cannot_anywhere" if ready:
                 run.requested_state, run.counts, run.starting_digest = (
                     "online",
-                    restart_policy.started(run.counts, now),
+                    restart_policy.after_start(run.counts, now),
                     run.digest,
                 )
                 return BringOnline(self.spec_for_host(spec), assignment.number, is_restart=True)

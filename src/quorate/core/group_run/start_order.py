@@ -54,7 +54,7 @@ class StartOrder:
     def __init__(self, view: ClusterView, wall_s: float, future_times: FutureTimes | None = None) -> None:
         self.view = view
         self.wall_s = wall_s
-        self._as_past = DecisionTime(wall_s, future_times=future_times).as_past
+        self._as_past = DecisionTime(wall_s, future_times=future_times).clamp_to_past
         self._cluster = view.cluster_spec
 
     def wait_of(self, group: GroupSpec, starting_here: int | None = None) -> StartWait | None:
@@ -82,9 +82,9 @@ class StartOrder:
         if not by_hand and group.group_start_delay_ms and self.wall_s < assigned_s + group.group_start_delay_ms / 1000:
             delay = str(group.group_start_delay_ms)
             return StartWait(Reason(code="start_delay", detail=delay), assigned_s + group.group_start_delay_ms / 1000)
-        waits = self._providers(group, began_s)
+        waits = self._provider_wait(group, began_s)
         if waits is None and not by_hand:
-            waits = self._higher(group, assigned_s)
+            waits = self._priority_wait(group, assigned_s)
         limit = self._cluster.start_limit
         if waits is None and limit:
             busy = starting_here if starting_here is not None else self._starting_on[now.owner]
@@ -94,7 +94,7 @@ class StartOrder:
 
     # ---------------------------------------------------------------- providers
 
-    def _providers(self, group: GroupSpec, began_s: float) -> StartWait | None:
+    def _provider_wait(self, group: GroupSpec, began_s: float) -> StartWait | None:
         """Return the wait for a group or set that must be ready before this group; None if the group need not wait.
 
         After GroupDependencyTimeout the group starts although its providers are not ready (PR-09).
@@ -104,7 +104,7 @@ class StartOrder:
             return None
         own = self._set_of.get(stored_id(group.id))
         if own is None or not own.is_global:
-            late = next((one for one in self._global_sets if not self.set_ready(one)), None)
+            late = next((one for one in self._global_sets if not self.is_set_ready(one)), None)
             if late is not None:
                 return StartWait(Reason(code="waits_for_global_set", subject=late.name), until_s)
         for part in (*group.depends_on, *(own.depends_on if own is not None else ())):
@@ -123,9 +123,9 @@ class StartOrder:
         """Return when a provider (a group or a group set) is ready. A deleted provider counts as ready."""
         if provider in self.view.sets:
             return self._set_ready_s(self.view.sets[provider].record, never_s)
-        return 0.0 if provider not in self.view.groups or self.online(provider) else never_s
+        return 0.0 if provider not in self.view.groups or self.is_online(provider) else never_s
 
-    def online(self, group: str) -> bool:
+    def is_online(self, group: str) -> bool:
         """Return True if all resources of the group that should be online are online.
 
         Resources whose failure does not matter to the group are ignored. If no resource should be online, the result is
@@ -153,54 +153,54 @@ class StartOrder:
         times = (status.resources[spec.id].changed_at_s for spec in wanted if spec.id in status.resources)
         return max(times, default=0.0)
 
-    def set_ready(self, one: GroupSetSpec) -> bool:
+    def is_set_ready(self, one: GroupSetSpec) -> bool:
         """Return True if the group set is ready, so that the groups that depend on it may start."""
         return self._set_ready_s(one, self.wall_s + 1) <= self.wall_s
 
     def _set_ready_s(self, one: GroupSetSpec, never_s: float) -> float:
         """Return when the group set is ready (behaviours 03 §13). The startup settings 3 and 4 count as 2."""
         groups = [group for group in one.groups if group in self.view.groups]
-        times = sorted(self._begun_s(group, never_s, online=one.startup_setting != 1) for group in groups)
-        needed = self.needed(one, len(groups))
-        if not needed:
+        times = sorted(self._begun_s(group, never_s, is_online=one.startup_setting != 1) for group in groups)
+        required_count = self.required_count(one, len(groups))
+        if not required_count:
             return 0.0
-        reached_s = times[needed - 1]
+        reached_s = times[required_count - 1]
         return never_s if reached_s >= never_s else reached_s + one.startup_delay_s
 
     @staticmethod
-    def needed(one: GroupSetSpec, size: int) -> int:
+    def required_count(one: GroupSetSpec, size: int) -> int:
         """Return how many groups of the set must have started, or be online, for the set to be ready (PR-07)."""
         if one.startup_count is None or one.startup_count > size:
             return size
         return size // 2 + 1 if one.startup_count == 0 and size else one.startup_count
 
-    def _begun_s(self, group: str, never_s: float, *, online: bool) -> float:
-        """Return when the group was given to its owner. If `online` is True: when the group came online there."""
+    def _begun_s(self, group: str, never_s: float, *, is_online: bool) -> float:
+        """Return when the group was given to its owner. If `is_online` is True: when the group came online there."""
         if instances := self.view.instances.get(group):
-            return min(self._begun_s(instance, never_s, online=online) for instance in instances.values())
+            return min(self._begun_s(instance, never_s, is_online=is_online) for instance in instances.values())
         known, intent = self.view.assignments.get(group), self.view.intent(group)
         if known is None or known.record.phase != "run" or not wants_online(intent):
             return never_s
-        online_s = self._online_since_s(group) if online else 0.0
+        online_s = self._online_since_s(group) if is_online else 0.0
         if online_s is None:
             return never_s
         return max(map(self._as_past, (known.record.at_s, intent.online_requested_at_s, online_s)))
 
     # ---------------------------------------------------------------- priorities and limits
 
-    def _higher(self, group: GroupSpec, at_s: float) -> StartWait | None:
+    def _priority_wait(self, group: GroupSpec, at_s: float) -> StartWait | None:
         """Return the wait for groups of higher priority that are starting; None if the group need not wait for them."""
-        if self._highest <= group.priority:
+        if self._highest_starting_priority <= group.priority:
             return None
         until_s = at_s + self._cluster.priority_stagger_s
         return (
-            StartWait(Reason(code="waits_for_priority", detail=str(self._highest)), until_s)
+            StartWait(Reason(code="waits_for_priority", detail=str(self._highest_starting_priority)), until_s)
             if self.wall_s < until_s
             else None
         )
 
     @cached_property
-    def _highest(self) -> int:
+    def _highest_starting_priority(self) -> int:
         """The highest priority of all groups that are starting automatically; -1 if no group is."""
         priorities = {known.record.priority for known in self.view.groups.values() if not known.record.is_core}
         if len(priorities) < 2:
@@ -216,14 +216,14 @@ class StartOrder:
         if now.phase != "run" or not intent.persistent_state or now.cause == "created":
             return False
         assigned_s = self._as_past(now.at_s)
-        if self.wall_s >= assigned_s + self._cluster.priority_stagger_s or self.online(group.id):
+        if self.wall_s >= assigned_s + self._cluster.priority_stagger_s or self.is_online(group.id):
             return False
         if not self.view.owner_is_up(now) or instance_obstacle(self.view, group, now.owner) is not None:
             return False
         status = self.view.group_status(now)
         if status is not None and any(f.state in FAILED_STATES for f in status.resources.values()):
             return False
-        return bool(self.view.resources_of.get(group.id)) and self._providers(group, assigned_s) is None
+        return bool(self.view.resources_of.get(group.id)) and self._provider_wait(group, assigned_s) is None
 
     @cached_property
     def _starting_on(self) -> Counter[int]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from quorate.core.checks import gains, is_confirmed
+from quorate.core.checks import checks_fixed_by_move, is_confirmed
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_clone_instance, working_nodes
 from quorate.core.group_run.resource_run import ResourceRun
@@ -17,7 +17,7 @@ from quorate.model.base import LocalValue
 from quorate.model.resources.copies import instance_id, stored_id
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec, should_be_online
 
-ENTRY_TYPES: Final = frozenset({"ip_address", "probe_port"})
+INGRESS_TYPES: Final = frozenset({"ip_address", "probe_port"})
 """The resource types that attract traffic. In a clone instance, every address is routed."""
 
 
@@ -60,27 +60,27 @@ def _works(run: ResourceRun) -> bool:
     return run.is_spare or (run.state == "online" and has_passed)
 
 
-def entries_of(view: ClusterView, group: str) -> frozenset[str]:
+def ingress_resources(view: ClusterView, group: str) -> frozenset[str]:
     """Return the resources with which a clone instance attracts traffic. Other groups have none."""
     members = view.resources_of.get(group, {}) if is_clone_instance(group) else {}
-    return frozenset(own for own, spec in members.items() if spec.type in ENTRY_TYPES)
+    return frozenset(own for own, spec in members.items() if spec.type in INGRESS_TYPES)
 
 
-def withdrawal_of(view: ClusterView, now: Assignment) -> Withdrawal | None:
+def withdrawal_of(view: ClusterView, assignment: Assignment) -> Withdrawal | None:
     """Return the withdrawal if this is a clone instance whose traffic another one can take; otherwise None."""
-    if not (entries := entries_of(view, now.group)):
+    if not (entries := ingress_resources(view, assignment.group)):
         return None
-    group, status = view.groups[now.group].record, view.group_status(now)
+    group, status = view.groups[assignment.group].record, view.group_status(assignment)
     others = [
         node
         for node in working_nodes(view, stored_id(group.id))
-        if node != now.owner and _attracts(view, group.id, node)
+        if node != assignment.owner and _attracts(view, group.id, node)
     ]
     has_withdrawn = status is not None and any(one.awaits_node_check for one in status.resources.values())
     found = (
         gain
         for other in others
-        for gain in gains(view, group, now.owner, other, recovering=has_withdrawn)
+        for gain in checks_fixed_by_move(view, group, assignment.owner, other, recovering=has_withdrawn)
         if has_withdrawn or is_confirmed(view, gain, other)
     )
     return Withdrawal(entries, next(found, None)) if others else None
@@ -90,5 +90,5 @@ def _attracts(view: ClusterView, group: str, node: int) -> bool:
     """Return True if all ingress resources of the instance on that node are online. They need not be critical."""
     instance = instance_id(stored_id(group), node)
     statuses, members = view.facts[node, instance].record.resources, view.resources_of[instance]
-    wanted = (own for own in entries_of(view, instance) if should_be_online(members[own], view.intent(instance)))
+    wanted = (own for own in ingress_resources(view, instance) if should_be_online(members[own], view.intent(instance)))
     return all(own in statuses and statuses[own].state == "online" for own in wanted)

@@ -21,13 +21,13 @@ from quorate.model.availability import (
 )
 from quorate.model.base import replace
 
-LONG_S: Final = 60.0
+RECORD_OPEN_AFTER_S: Final = 60.0
 """An interruption that has lasted this many seconds is recorded before it ends."""
-SEEN_INTERVAL_S: Final = 60.0
+ALIVE_INTERVAL_S: Final = 60.0
 """How often the coordinator records that it is alive, in seconds."""
-SAME_END_S: Final = 0.5
+END_TOLERANCE_S: Final = 0.5
 """Two nodes observe the end of the same interruption within this many seconds of each other."""
-GAP_S: Final = 150.0
+QUORUM_LOSS_GAP_S: Final = 150.0
 """If no coordinator has recorded itself as alive for this many seconds, the cluster had lost quorum."""
 SETTLING_S: Final = 120.0
 """How long the cluster may need, in seconds, to declare nodes down that failed while there was no coordinator."""
@@ -48,8 +48,8 @@ def with_interruption(
         one = record.open
     since_s = max(one.since_s, record.until_s, record.first_s)
     # The time for a requested start belongs to the offline period before it.
-    goes_on = one.cause == "on_request" and one.since_s == record.until_s and _has_total(record, one, month_of)
-    number = 0 if goes_on else 1
+    continues = one.cause == "on_request" and one.since_s == record.until_s and _has_total(record, one, month_of)
+    number = 0 if continues else 1
     months = dict(record.months)
     while since_s < until_s:
         name, end_s = month_of(since_s)
@@ -95,7 +95,7 @@ def changed_records(
         if now is None and record.open is not None:  # it ended while no node was watching
             until_s = online_since_s(view, group) or wall_s
             made[group] = with_interruption(record, record.open, until_s, month_of)
-        elif now is not None and record.open is None and wall_s - now.since_s >= LONG_S:
+        elif now is not None and record.open is None and wall_s - now.since_s >= RECORD_OPEN_AFTER_S:
             since_s = max(now.since_s, record.until_s)
             made[group] = replace(record, open=Interruption(since_s=since_s, cause=now.cause))
     return made
@@ -104,11 +104,11 @@ def changed_records(
 def _is_new(one: EndedInterruption, record: GroupAvailability) -> bool:
     """Return False if the record already has this interruption. A previous coordinator may have seen it end earlier."""
     return one.until_s > record.until_s + (
-        SAME_END_S if one.interruption.since_s < record.until_s - SAME_END_S else 0.0
+        END_TOLERANCE_S if one.interruption.since_s < record.until_s - END_TOLERANCE_S else 0.0
     )
 
 
-def note_lost_majority(
+def record_quorum_loss(
     view: ClusterView,
     recorder: InterruptionRecorder,
     known: Mapping[str, GroupAvailability],
@@ -119,11 +119,11 @@ def note_lost_majority(
 
     Groups that kept running without quorum were not interrupted.
     """
-    if last is None or wall_s - last.at_s < GAP_S:
+    if last is None or wall_s - last.at_s < QUORUM_LOSS_GAP_S:
         return
     gap = Interruption(since_s=last.at_s, cause="on_request" if last.stopping else "no_majority")
     recorder.gap, recorder.gap_counts_until_s = gap, wall_s + SETTLING_S
     for group, record in known.items():
         was_counted = record.open is None or record.open.cause not in NOT_COUNTED
         if group in view.stored_groups and was_counted:
-            recorder.begin_earlier(view, group, gap)
+            recorder.backdate(view, group, gap)

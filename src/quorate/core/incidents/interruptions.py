@@ -11,7 +11,13 @@ from typing import Final
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import find_maintenance
-from quorate.core.incidents.lapses import NewResumptions, interrupted_s, restart_s, served_on_s, stopped_for_s
+from quorate.core.incidents.lapses import (
+    ResumptionTracker,
+    interrupted_s,
+    restart_s,
+    served_after_loss_s,
+    stopped_for_s,
+)
 from quorate.model import keys
 from quorate.model.availability import NOT_COUNTED, Interruption, InterruptionCause
 from quorate.model.base import LocalValue
@@ -19,9 +25,9 @@ from quorate.model.lapses import Resumption
 from quorate.model.resources.copies import stored_id
 from quorate.model.resources.workload import FAILED_STATES, GroupStatus, ResourceSpec, should_be_online, wants_online
 
-MOVES: Final = frozenset({"moved", "drained", "failback"})
+PLANNED_MOVE_CAUSES: Final = frozenset({"moved", "drained", "failback"})
 """The assignment causes of planned moves, in which the cluster moves a healthy group."""
-START_S: Final = 60.0
+START_GRACE_S: Final = 60.0
 """A requested start does not count as an interruption if the group works within this many seconds."""
 ENDED_KEPT_S: Final = 300.0
 """How long an ended interruption is remembered, in seconds, in case this node becomes the coordinator."""
@@ -47,7 +53,7 @@ class InterruptionRecorder:
         """The groups whose current interruption began with a requested start."""
         self._silent_since_s: dict[int, float] = {}
         """Since when each suspected node is silent. Its groups may have stopped at that time."""
-        self._resumptions = NewResumptions()
+        self._resumptions = ResumptionTracker()
         self._stopped_s: dict[int, tuple[float, float]] = {}
         """When the last incarnation of each node stopped: as its record says, and on the clock of this node."""
         self._owners: dict[str, tuple[int, str]] = {}
@@ -74,7 +80,7 @@ class InterruptionRecorder:
                     self._stopped_s[node] = written_s, wall_s - stopped_for_s(view, known.record, self._node, wall_s)
         for group in view.stored_groups.keys() | self.open.keys() if kept is None else _groups(view, kept):
             self._check(view, group, wall_s)
-        for node, resumption in self._resumptions.take(view):
+        for node, resumption in self._resumptions.poll(view):
             if not resumption.is_new_incarnation:
                 self._add_suspension(view, node, resumption, wall_s)
         self.ended = [one for one in self.ended if one.until_s > wall_s - ENDED_KEPT_S]
@@ -94,7 +100,7 @@ class InterruptionRecorder:
             elif now.cause not in NOT_COUNTED and made.since_s < now.since_s:
                 self.open[group] = made
 
-    def begin_earlier(self, view: ClusterView, group: str, earlier: Interruption) -> None:
+    def backdate(self, view: ClusterView, group: str, earlier: Interruption) -> None:
         """Backdate the last interruption of a group to `earlier`, which also replaces its cause."""
         now = self.open.get(group)
         if now is not None and now.cause not in NOT_COUNTED:
@@ -155,12 +161,14 @@ class InterruptionRecorder:
         self._requested.remove(group)
         if cause is not None and cause not in NOT_COUNTED:
             return Interruption(since_s=known.since_s, cause=cause)
-        return Interruption(since_s=known.since_s, cause="on_request") if wall_s - known.since_s < START_S else known
+        return (
+            Interruption(since_s=known.since_s, cause="on_request") if wall_s - known.since_s < START_GRACE_S else known
+        )
 
     def _failure_time(self, view: ClusterView, node: int, wall_s: float) -> float:
         """Return when a lost node was last heard, or when its lease expired if that was earlier."""
         last_s = min(self._silent_since_s.get(node, wall_s), self._stopped_s.get(node, (0.0, wall_s))[1])
-        return min(last_s + served_on_s(view, node), wall_s)
+        return min(last_s + served_after_loss_s(view, node), wall_s)
 
 
 def interruption_cause(view: ClusterView, group: str, wall_s: float) -> InterruptionCause | None:
@@ -193,7 +201,7 @@ def interruption_cause(view: ClusterView, group: str, wall_s: float) -> Interrup
         return "planned_move" if view.node_intent(now.owner).stopping else "node_failure"
     if status is not None and any(_has_failed(status, spec) for spec in counting):
         return "resource_failure"
-    return "planned_move" if now.cause in MOVES else "other"
+    return "planned_move" if now.cause in PLANNED_MOVE_CAUSES else "other"
 
 
 def is_out_of_service(view: ClusterView, group: str) -> bool:

@@ -11,7 +11,7 @@ from typing import Final
 from quorate.core.authority.messages import Report
 from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import timings_of
-from quorate.core.suspend_limits import obstacle
+from quorate.core.suspend_limits import suspend_obstacle
 from quorate.model.base import MutableState, replace
 from quorate.model.lapses import PAUSES_KEPT, PAUSES_KEPT_S, LapsesStatus, Pause, Resumption
 from quorate.model.membership import MemberRecord
@@ -41,7 +41,7 @@ class _Lapse(MutableState):
     resumption: Resumption | None = None
 
 
-class OwnLapses:
+class LapseTracker:
     """Builds this node's status of its suspensions and stalls, from the reports of its sentinel."""
 
     def __init__(self, node: int, view: ClusterView, received_packets: Callable[[], int]) -> None:
@@ -52,7 +52,7 @@ class OwnLapses:
         """The pauses that are not in the store yet."""
         self._stalled_at: float | None = None
 
-    def note(self, report: Report, wall_s: float) -> None:
+    def handle_report(self, report: Report, wall_s: float) -> None:
         """Process a report of the sentinel."""
         if self._stalled_at is not None and report.stalled_at > self._stalled_at:
             self._pauses.append(Pause(kind="stall", at_s=round(wall_s, 3), length_ms=_ms(report.stalled_s)))
@@ -63,7 +63,7 @@ class OwnLapses:
         has_lapsed = report.lease_until == report.lapsed_at > 0.0
         if has_lapsed and (self._last is None or self._last.since != report.lapsed_at):
             has_stalled = report.stalled_at >= report.lapsed_at
-            is_silence = is_alone and not has_stalled and not served_on_s(self._view, self._node)
+            is_silence = is_alone and not has_stalled and not served_after_loss_s(self._view, self._node)
             self._last = _Lapse(
                 incarnation=report.incarnation,
                 since=report.lapsed_at,
@@ -96,7 +96,7 @@ class OwnLapses:
         written, last = known.record if known is not None else LapsesStatus(), self._last
         if last is not None and (due_at := self.due_at) is not None and now >= due_at:
             made = last.resumption = self._resumption(last, wall_s - (now - last.resumed_at))
-            if made.silent_ms and any(not has_reached_limit(self._view, group, made) for group in made.killed):
+            if made.silent_ms and any(not exceeded_suspend_limit(self._view, group, made) for group in made.killed):
                 self._pauses.append(Pause(kind="silence", at_s=made.at_s, length_ms=made.silent_ms))
         resumption = written.resumption
         if last is not None and last.resumption is not None:
@@ -142,13 +142,13 @@ class OwnLapses:
         )
 
 
-class NewResumptions:
+class ResumptionTracker:
     """Finds the resumptions that nodes have reported since the last call. The first call finds none."""
 
     def __init__(self) -> None:
         self._seen: dict[int, float] | None = None
 
-    def take(self, view: ClusterView) -> list[tuple[int, Resumption]]:
+    def poll(self, view: ClusterView) -> list[tuple[int, Resumption]]:
         """Return each new resumption with its node."""
         found = {node: one for node, known in view.lapses.items() if (one := known.record.resumption) is not None}
         seen, self._seen = self._seen, {node: one.at_s for node, one in found.items()}
@@ -162,19 +162,19 @@ def interrupted_s(resumption: Resumption) -> float:
     return max(resumption.suspended_ms, resumption.since_heard_ms) / 1000
 
 
-def has_reached_limit(view: ClusterView, group: str, resumption: Resumption) -> bool:
+def exceeded_suspend_limit(view: ClusterView, group: str, resumption: Resumption) -> bool:
     """Return True if the node of a group that can be suspended had no lease for longer than the group allows."""
     known = view.groups.get(group)
-    if known is None or obstacle(view, group):
+    if known is None or suspend_obstacle(view, group):
         return False
     return resumption.suspended_ms >= 1000 * known.record.suspend_limit_s
 
 
-def why_killed(view: ClusterView, group: str, resumption: Resumption) -> str:
+def kill_reason(view: ClusterView, group: str, resumption: Resumption) -> str:
     """Return why a node without a lease has killed this group."""
-    if has_reached_limit(view, group, resumption):
+    if exceeded_suspend_limit(view, group, resumption):
         return f"it was suspended for {view.groups[group].record.suspend_limit_s} s, which is its suspend_limit_s"
-    return obstacle(view, group) or "it could not be frozen; the log of the node says why"
+    return suspend_obstacle(view, group) or "it could not be frozen; the log of the node says why"
 
 
 def restart_s(view: ClusterView, node: int, resumption: Resumption, group: str) -> float:
@@ -184,7 +184,7 @@ def restart_s(view: ClusterView, node: int, resumption: Resumption, group: str) 
     return min(max(0.0, max(times, default=0.0) - resumption.at_s), resumption.ago_ms / 1000)
 
 
-def served_on_s(view: ClusterView, node: int) -> float:
+def served_after_loss_s(view: ClusterView, node: int) -> float:
     """Return how long a lost node kept serving clients after its last heartbeat, as far as the cluster knows.
 
     A drill that isolates a node does not affect its clients, so the node serves until its lease expires.

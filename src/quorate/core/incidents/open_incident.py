@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.incidents.lapses import has_reached_limit, why_killed
+from quorate.core.incidents.lapses import exceeded_suspend_limit, kill_reason
 from quorate.core.incidents.timeline import AffectedGroup
 from quorate.core.reasons import node_name, node_title
 from quorate.model.incident import Incident, IncidentCause, IncidentEntry, IncidentOutcome, PhaseDurations
@@ -16,7 +16,7 @@ from quorate.model.messages.events import STEPS
 from quorate.model.messages.message import filled
 from quorate.model.shown_text import counted, listed
 
-EACH_GROUP_UP_TO = 20
+MAX_DETAILED_GROUPS = 20
 """With more groups than this, an incident's timeline has only the first and the last entry of each kind of step."""
 MAX_NAMED_GROUPS: Final = 3
 """An incident's summary names at most this many groups with the same outcome. More are only counted."""
@@ -41,14 +41,14 @@ class Timeline:
         """Add a step of `node` to the timeline. `code` selects the text from the message catalog."""
         self._entries.append((at_s, node, filled(STEPS[code].text, values)))
 
-    def add_of_group(self, view: ClusterView, code: str, affected_group: AffectedGroup, of: int, at_s: float) -> None:
+    def add_group_step(self, view: ClusterView, code: str, affected_group: AffectedGroup, of: int, at_s: float) -> None:
         """Add a step of one group to the timeline. `of` is the number of groups in the incident."""
         known = view.assignments.get(affected_group.group)
         to = node_name(view, known.record.to) if known is not None else ""
         node = node_name(view, affected_group.owner) if code != "deleted" else ""
         entry = at_s, node, filled(STEPS[code].text, {"group": affected_group.name, "to": to})
         self._counts[code] += 1
-        if of <= EACH_GROUP_UP_TO or self._counts[code] == 1:
+        if of <= MAX_DETAILED_GROUPS or self._counts[code] == 1:
             self._entries.append(entry)
         else:
             self._latest[code] = entry
@@ -62,13 +62,13 @@ class Timeline:
         return tuple(sorted(made, key=lambda entry: entry.at_ms))
 
 
-def failure(subject: str, detail: str) -> str:
+def failure_text(subject: str, detail: str) -> str:
     """Return a short sentence that says that a resource failed."""
     description = f" ({detail})" if detail else ""
     return f"resource {subject} failed{description}"
 
 
-def outcome_of(view: ClusterView, affected_groups: list[AffectedGroup], began_s: float) -> list[str]:
+def describe_outcomes(view: ClusterView, affected_groups: list[AffectedGroup], began_s: float) -> list[str]:
     """Describe the outcomes for the groups of an incident. A time is given only for groups that are online again."""
     found: list[str] = []
     if online := [one for one in affected_groups if one.outcome == "online"]:
@@ -131,7 +131,7 @@ class OpenIncident:
     """The nodes whose incarnations have ended."""
     resumed: dict[int, Resumption] = field(default_factory=dict)
     """The nodes that had no lease for a while, and have reported why."""
-    have_run: set[int] = field(default_factory=set)
+    kept_running: set[int] = field(default_factory=set)
     """The lost nodes whose machines kept running. They may still report that they had only been isolated."""
     resumed_s: float = 0.0
     """When the last suspended node resumed."""
@@ -153,15 +153,15 @@ class OpenIncident:
 
     def add_kills(self, view: ClusterView, node: int, resumption: Resumption, lapsed_s: float) -> None:
         """Add to the timeline why a node killed groups after it had lost its lease at `lapsed_s`."""
-        for group in [one for one in resumption.killed if one in view.groups][:EACH_GROUP_UP_TO]:
-            spec, why = view.groups[group].record, why_killed(view, group, resumption)
-            at_s = lapsed_s + (spec.suspend_limit_s if has_reached_limit(view, group, resumption) else 0.0)
+        for group in [one for one in resumption.killed if one in view.groups][:MAX_DETAILED_GROUPS]:
+            spec, why = view.groups[group].record, kill_reason(view, group, resumption)
+            at_s = lapsed_s + (spec.suspend_limit_s if exceeded_suspend_limit(view, group, resumption) else 0.0)
             self.timeline.add(at_s, node_name(view, node), "kills", group=spec.name, reason=why)
 
-    def misses_report(self, view: ClusterView) -> bool:
+    def awaits_report(self, view: ClusterView) -> bool:
         """Return True if a node may still report that it was affected by the same cause."""
         is_alone = len({*self.lost, *self.resumed}) == 1
-        expected = (view.authority.up().keys() - set(self.lost)) | (set() if is_alone else self.have_run)
+        expected = (view.authority.up().keys() - set(self.lost)) | (set() if is_alone else self.kept_running)
         return not expected <= self.resumed.keys()
 
     def hand_over_group(self, group: str, now_s: float, why: str) -> None:
@@ -217,7 +217,7 @@ class OpenIncident:
         """Return the summary: what happened and, after a semicolon, the outcome for the groups."""
         frozen = {group for one in self.resumed.values() for group in one.frozen} & self.affected_groups.keys()
         others = [one for group, one in self.affected_groups.items() if group not in frozen]
-        outcomes = outcome_of(view, others, self.began_s)
+        outcomes = describe_outcomes(view, others, self.began_s)
         if frozen:
             suspended = f"{counted(len(frozen), 'group')} {'was' if len(frozen) == 1 else 'were'} suspended"
             outcomes.insert(0, f"{suspended} and resumed" if others else f"{suspended}, none was restarted")
@@ -225,7 +225,7 @@ class OpenIncident:
 
     def _cause(self, view: ClusterView) -> str:
         if self.cause == "resource_failed":
-            return f"{failure(self.subject, self.detail)} on {node_title(view, self.node)}"
+            return f"{failure_text(self.subject, self.detail)} on {node_title(view, self.node)}"
         if self.cause == "node_lost":
             return f"{_nodes(view, self.lost)} failed" + (f" ({self.detail})" if len(self.lost) == 1 else " together")
         nodes = sorted({*self.lost, *self.resumed})

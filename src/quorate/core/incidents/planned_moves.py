@@ -68,7 +68,7 @@ class MoveRecorder:
         """The groups that are leaving their nodes, each with the number of its assignment."""
 
     @property
-    def under_way(self) -> bool:
+    def in_progress(self) -> bool:
         """True if groups are moving, so that `update` must be called again even if nothing changes."""
         return bool(self._open)
 

@@ -13,14 +13,20 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from quorate.core.authority.patience import LONGEST_PAUSE_S
+from quorate.core.authority.patience import MAX_SUSPICION_DELAY_S
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_clone_instance
 from quorate.core.failover.limit import counted_failovers, failover_limit
 from quorate.core.fencing.required_proof import missing_proof
-from quorate.core.group_run.restart_policy import RECOVERED_S
+from quorate.core.group_run.restart_policy import BACKOFF_RESET_S
 from quorate.core.incidents.interruptions import is_out_of_service
-from quorate.core.incidents.lapses import NewResumptions, interrupted_s, restart_s, served_on_s, stopped_for_s
+from quorate.core.incidents.lapses import (
+    ResumptionTracker,
+    interrupted_s,
+    restart_s,
+    served_after_loss_s,
+    stopped_for_s,
+)
 from quorate.core.incidents.open_incident import OpenIncident
 from quorate.core.incidents.timeline import AffectedGroup
 from quorate.core.network.discovery import timings_of
@@ -37,9 +43,9 @@ from quorate.model.shown_text import counted
 MAX_OPEN_S = 1800.0
 """After this time (seconds) an incident is closed even if some of its groups are not settled."""
 ENDED_KEPT = 50
-SAME_CAUSE_S = 0.5
+SAME_CAUSE_WINDOW_S = 0.5
 """Node failures within this many seconds have the same cause. For a lost lease, one lease time is added."""
-REPORTS_S = 2.0
+REPORT_WAIT_S = 2.0
 """How long an incident waits for more nodes with the same cause, in seconds. After a network outage, it also waits
 for their links (rule 16)."""
 
@@ -75,12 +81,12 @@ class IncidentRecorder:
         self._owned: dict[str, Assignment] = {}
         """Each group's assignment at the last call of `update`. These show which groups a lost node owned, even if
         the same change already brought their next assignments."""
-        self._resumptions = NewResumptions()
+        self._resumptions = ResumptionTracker()
         self._coordinator = 0
         self._begun = False
 
     @property
-    def under_way(self) -> bool:
+    def in_progress(self) -> bool:
         """True if an incident is open, so that `update` must be called again even if nothing changes."""
         return bool(self._open)
 
@@ -92,7 +98,7 @@ class IncidentRecorder:
         kept = None if changed is None else list(dict.fromkeys(changed))
         nodes = view.authority.members.keys() if kept is None else _nodes(kept)
         groups = view.groups.keys() if kept is None else changed_groups(kept)
-        resumptions = self._resumptions.take(view)
+        resumptions = self._resumptions.poll(view)
         if not self._begun:
             self._begun = True
             self._members = {node: known.record for node, known in view.authority.members.items()}
@@ -108,7 +114,7 @@ class IncidentRecorder:
             self._check_member(view, node, now_s, wall_s)
         for node, resumption in resumptions:
             if resumption.is_new_incarnation:
-                self._add_silence(view, node, resumption, now_s)
+                self._add_isolation(view, node, resumption, now_s)
         self._note_coordinator(view, now_s)
         for group in sorted(groups):
             self._check_group(view, group, now_s)
@@ -179,7 +185,7 @@ class IncidentRecorder:
             seen = None
         detected_s, silent_s = (seen.at_s, seen.silent_s) if seen is not None else (now_s, 0.0)
         proof_text, lost = proof_sentence(proof), node_name(view, member.node)
-        began_s = min(min(detected_s - silent_s, stopped_s) + served_on_s(view, member.node), now_s)
+        began_s = min(min(detected_s - silent_s, stopped_s) + served_after_loss_s(view, member.node), now_s)
         has_run = proof in {"ended", "replaced"} and stopped_s < now_s
         made = self._with_same_cause(view, member.node, began_s, began_s, has_run=has_run)
         made = made or OpenIncident(incident, "node_lost", member.node, proof_text, began_s, max(began_s, detected_s))
@@ -188,11 +194,11 @@ class IncidentRecorder:
         coordinator = view.authority.coordinator
         if proof == "replaced" and coordinator is not None and coordinator.record.node == member.node:
             made.is_new_start = True
-            made.waits_until_s = now_s + REPORTS_S + 2 * timings_of(view.cluster_spec).takeover_bound_s
+            made.waits_until_s = now_s + REPORT_WAIT_S + 2 * timings_of(view.cluster_spec).takeover_bound_s
         made.began_s, made.settled_s = min(made.began_s, began_s), now_s
         if has_run:
-            made.have_run.add(member.node)
-            made.lapsed_s, made.waits_until_s = began_s, max(made.waits_until_s, now_s + REPORTS_S)
+            made.kept_running.add(member.node)
+            made.lapsed_s, made.waits_until_s = began_s, max(made.waits_until_s, now_s + REPORT_WAIT_S)
         if made.cause == "suspension" and not any(one.silent_ms for one in made.resumed.values()):
             made.cause, made.node, made.detail = "node_lost", member.node, proof_text  # the others lost the store
             made.detected_s = detected_s
@@ -225,7 +231,7 @@ class IncidentRecorder:
         """
         lease_s = timings_of(view.cluster_spec).lease_s
         for known in self._open.values():
-            apart_s = SAME_CAUSE_S + (lease_s if has_run or known.lapsed_s is not None else 0.0)
+            apart_s = SAME_CAUSE_WINDOW_S + (lease_s if has_run or known.lapsed_s is not None else 0.0)
             is_new = known.cause != "resource_failed" and node not in (*known.lost, *known.resumed)
             overlaps = known.began_s <= until_s and began_s <= max(known.began_s, known.resumed_s)
             if is_new and (abs(known.began_s - began_s) <= apart_s or overlaps or known.is_new_start):
@@ -244,7 +250,7 @@ class IncidentRecorder:
         made.cause = "suspension" if resumption.silent_ms else made.cause
         made.resumed[node], made.lapsed_s, made.resumed_s = resumption, lapsed_s, max(made.resumed_s, resumed_s)
         made.began_s, made.settled_s = min(made.began_s, began_s), max(made.settled_s, resumed_s)
-        made.waits_until_s = now_s + REPORTS_S + min(resumption.suspended_ms / 1000, LONGEST_PAUSE_S)
+        made.waits_until_s = now_s + REPORT_WAIT_S + min(resumption.suspended_ms / 1000, MAX_SUSPICION_DELAY_S)
         name = node_name(view, node)
         made.timeline.add(lapsed_s, name, "suspends")
         going_on = f", and lets {counted(len(resumption.frozen), 'group')} resume" if resumption.frozen else ""
@@ -262,7 +268,7 @@ class IncidentRecorder:
                     made.unsettled_groups.remove(group)
         self._open[made.id] = made
 
-    def _add_silence(self, view: ClusterView, node: int, resumption: Resumption, now_s: float) -> None:
+    def _add_isolation(self, view: ClusterView, node: int, resumption: Resumption, now_s: float) -> None:
         """Record that a lost node had only been isolated. If that holds for several nodes, the networks have failed."""
         for known in self._open.values():
             if node in known.lost and len({*known.lost, *known.resumed}) > 1:
@@ -353,11 +359,11 @@ class IncidentRecorder:
             if affected_group.movable_since_s is None and missing_proof(view, affected_group.group) is None:
                 affected_group.movable_since_s = now_s
             for code in affected_group.update(view, now_s):
-                known.timeline.add_of_group(view, code, affected_group, len(known.affected_groups), now_s)
+                known.timeline.add_group_step(view, code, affected_group, len(known.affected_groups), now_s)
             if affected_group.done:
                 known.unsettled_groups.discard(group)
         overdue = now_s >= known.began_s + MAX_OPEN_S
-        awaits_nodes = now_s < known.waits_until_s and known.misses_report(view)
+        awaits_nodes = now_s < known.waits_until_s and known.awaits_report(view)
         if (known.unsettled_groups or awaits_nodes) and not overdue:
             return
         del self._open[known.id]
@@ -386,7 +392,7 @@ def _failing(view: ClusterView, group: str, status: GroupStatus) -> tuple[str, s
         if one is not None and (one.state in FAILED_STATES or one.state == "unable_to_stop"):
             return view.resource_name(resource), one.detail or one.last_failure
     if status.gives_up is not None:
-        named = view.member(group, status.gives_up.subject)
+        named = view.find_resource(group, status.gives_up.subject)
         return view.resource_name(named) if named is not None else status.gives_up.subject, status.gives_up.detail
     for resource in view.resources_of.get(group, {}).values():
         one = status.resources.get(resource.id)
@@ -400,7 +406,7 @@ def _is_late_retry(view: ClusterView, now: Assignment, status: GroupStatus) -> b
     limit = failover_limit(view, view.groups[now.group].record)
     is_beyond = now.cause == "resource_failed" and len(counted_failovers(view, now)) > limit
     failed = (one for one in _critical_statuses(view, now.group, status) if one.state in FAILED_STATES)
-    return any(one.retries or (is_beyond and one.failed_at_s < now.at_s + RECOVERED_S) for one in failed)
+    return any(one.retries or (is_beyond and one.failed_at_s < now.at_s + BACKOFF_RESET_S) for one in failed)
 
 
 def _critical_statuses(view: ClusterView, group: str, status: GroupStatus) -> list[ResourceStatus]:

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_clone_instance
-from quorate.core.reasons import format_reason, in_past
+from quorate.core.reasons import format_past_reason, format_reason
 from quorate.model.base import MutableState
 from quorate.model.incident import IncidentGroup, IncidentOutcome, PhaseDurations
 from quorate.model.resources.workload import is_as_desired, wants_online
 
-STAYS_S = 5.0
+SETTLED_AFTER_S = 5.0
 """Seconds without a new decision after which a group that was given up or is on hold counts as settled."""
-_TOLD = frozenset({"owner_lost", "excluded_this_round", "by_number"})
+_UNINFORMATIVE = frozenset({"owner_lost", "excluded_this_round", "by_number"})
 """Reasons that add nothing to the sentence of the incident."""
 
 
@@ -80,8 +80,10 @@ class AffectedGroup(MutableState):
             self.finish("offline", now_s, "the group should not be online any more")
         elif now.phase == "hold":
             self.on_hold_since_s = now_s if self.on_hold_since_s is None else self.on_hold_since_s
-            if now_s >= self.on_hold_since_s + STAYS_S:
-                why = "; ".join(in_past(view, reason) for reason in now.reasons if reason.code not in _TOLD)
+            if now_s >= self.on_hold_since_s + SETTLED_AFTER_S:
+                why = "; ".join(
+                    format_past_reason(view, reason) for reason in now.reasons if reason.code not in _UNINFORMATIVE
+                )
                 self.finish("on_hold", self.on_hold_since_s, why)
         elif not view.owner_is_up(now) or status is None or now.is_moving:
             pass  # the group is not settled, because no owner runs it yet
@@ -90,7 +92,7 @@ class AffectedGroup(MutableState):
             if self.gave_up_s is None and self.owner not in (self.previous, *self.failed_on):
                 self.failed_on += (self.owner,)
             self.gave_up_s = now_s if self.gave_up_s is None else self.gave_up_s
-            if now_s >= self.gave_up_s + STAYS_S:
+            if now_s >= self.gave_up_s + SETTLED_AFTER_S:
                 self.finish("failed", self.gave_up_s, format_reason(view, status.gives_up))
         elif any(one.awaits_check for one in status.resources.values()):
             pass  # the group has started, but its health check has not passed yet

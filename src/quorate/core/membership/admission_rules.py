@@ -10,18 +10,18 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decide import decide
 from quorate.core.failover.limit import reason_to_leave
-from quorate.core.failover.maintenance import in_maintenance
-from quorate.core.failover.on_hold import BY_SETTING
+from quorate.core.failover.maintenance import maintenance_reason
+from quorate.core.failover.on_hold import HOLD_SETTING_CODES
 from quorate.core.fencing.required_proof import missing_proof
-from quorate.core.membership.quarantine import is_uncounted, quarantine
+from quorate.core.membership.quarantine import has_uncounted_failure, quarantine_of
 from quorate.core.membership.versions import incompatibility
 from quorate.core.placement.state import PlacementState
-from quorate.core.quorum.outlook import quorum_status
+from quorate.core.quorum.outlook import quorum_summary
 from quorate.core.quorum.votes import LIGHT_VOTERS, has_majority
 from quorate.model.resources.workload import GroupSpec, Reason, wants_online
 
 
-def refusal(view: ClusterView, node: int, wall_s: float) -> Reason | None:
+def admission_obstacle(view: ClusterView, node: int, wall_s: float) -> Reason | None:
     """Return why the node may not be admitted now; None if it may be admitted."""
     if not view.authority.is_listed(node):
         return Reason(code="not_listed", node=node)
@@ -31,20 +31,20 @@ def refusal(view: ClusterView, node: int, wall_s: float) -> Reason | None:
     why = incompatibility(view, node, join_request.record.software) if join_request is not None else ""
     if why:
         return Reason(code="software_incompatible", node=node, detail=why)
-    if is_uncounted(view, node):
+    if has_uncounted_failure(view, node):
         return Reason(code="failure_not_counted", node=node)
-    found = quarantine(view, node, wall_s)
-    if found is not None and not is_needed(view, node, wall_s):
+    found = quarantine_of(view, node, wall_s)
+    if found is not None and not overrides_quarantine(view, node, wall_s):
         return Reason(code="node_quarantined", node=node, detail=f"{found.failures}")
     return None
 
 
-def barred(view: ClusterView, wall_s: float) -> frozenset[int]:
+def barred_nodes(view: ClusterView, wall_s: float) -> frozenset[int]:
     """Return all nodes that ask to be admitted but may not be admitted now."""
-    return frozenset(node for node in view.authority.joins if refusal(view, node, wall_s) is not None)
+    return frozenset(node for node in view.authority.joins if admission_obstacle(view, node, wall_s) is not None)
 
 
-def is_needed(view: ClusterView, node: int, wall_s: float) -> bool:
+def overrides_quarantine(view: ClusterView, node: int, wall_s: float) -> bool:
     """Return True if a quarantine is overridden, because quorum needs the node or a group is down without it."""
     voters = view.authority.voters
     if node in voters and not has_majority(voters, view.voters_up() - {node}):
@@ -62,7 +62,7 @@ def _lacks_vote_of(view: ClusterView, node: int) -> bool:
     """
     voters, model, known = view.authority.voters, view.quorum_spec.model, view.nodes.get(node)
     has_room = model != "disk_only" and (model != "light_witness" or len(voters) < LIGHT_VOTERS)
-    return bool(has_room and known and known.record.weight) and len(view.voters_up()) <= quorum_status(view).needed
+    return bool(has_room and known and known.record.weight) and len(view.voters_up()) <= quorum_summary(view).needed
 
 
 def _is_down_without(view: ClusterView, group: GroupSpec, node: int, wall_s: float) -> bool:
@@ -70,14 +70,14 @@ def _is_down_without(view: ClusterView, group: GroupSpec, node: int, wall_s: flo
     members = view.resources_of.get(group.id, {}).values()
     if not members or any(spec.possible_owners and node not in spec.possible_owners for spec in members):
         return False
-    for own in view.running_as(group.id):
+    for own in view.assigned_ids(group.id):
         now = view.assignments[own].record
         if (lacking := missing_proof(view, own)) is not None:
             return lacking.node == node  # its admission is the proof
         is_left = (
             now.phase in {"hold", "choose"} or reason_to_leave(view.group_status(now), view.intent(own)) is not None
         )
-        if (view.owner_is_up(now) and not is_left) or in_maintenance(view, own, now.owner, wall_s) is not None:
+        if (view.owner_is_up(now) and not is_left) or maintenance_reason(view, own, now.owner, wall_s) is not None:
             return False
     result = decide(PlacementState(view, wall_s), group, DecisionTime(wall_s))
-    return not result.decisions and BY_SETTING.isdisjoint(why.code for why in result.waits)
+    return not result.decisions and HOLD_SETTING_CODES.isdisjoint(why.code for why in result.waits)

@@ -18,8 +18,8 @@ from quorate.model.records import Delete, Guard, Put, Write, guard
 from quorate.model.resources.node_values import node_of
 from quorate.model.shared_keys import next_replacement
 
-MAX_TRACES: Final = 500
-MAX_TRACE_BYTES: Final = 512 << 10
+MAX_CLEANUP_WRITES: Final = 500
+MAX_CLEANUP_BYTES: Final = 512 << 10
 """The maximum number of writes, and their approximate size, in one cleanup transaction. etcd allows more."""
 
 
@@ -37,7 +37,7 @@ def evicted_node(eviction: Eviction, spec: NodeSpec, at: str, at_s: float) -> Ev
     )
 
 
-def removal_of_traces(
+def cleanup_writes(
     view: ClusterView, node: int, statuses: Sequence[str], guards: list[Guard]
 ) -> tuple[list[Write], bool]:
     """Return the writes that delete the node's statuses and remove it from owner lists. Append their guards.
@@ -45,8 +45,8 @@ def removal_of_traces(
     The second value is False if they do not all fit into one transaction.
     """
     writes, size = list[Write](), 0
-    for write, unchanged in _traces(view, node, statuses):
-        if len(writes) >= MAX_TRACES or size >= MAX_TRACE_BYTES:
+    for write, unchanged in _references(view, node, statuses):
+        if len(writes) >= MAX_CLEANUP_WRITES or size >= MAX_CLEANUP_BYTES:
             return writes, False
         writes.append(write)
         guards += unchanged
@@ -54,7 +54,7 @@ def removal_of_traces(
     return writes, True
 
 
-def _traces(view: ClusterView, node: int, statuses: Sequence[str]) -> Iterator[tuple[Write, tuple[Guard, ...]]]:
+def _references(view: ClusterView, node: int, statuses: Sequence[str]) -> Iterator[tuple[Write, tuple[Guard, ...]]]:
     for group, group_known in view.stored_groups.items():
         if node in group_known.record.preferred_owners:
             key, left = keys.SPEC_GROUP + group, tuple(n for n in group_known.record.preferred_owners if n != node)
@@ -70,7 +70,7 @@ def _traces(view: ClusterView, node: int, statuses: Sequence[str]) -> Iterator[t
         yield Delete(key), ()
 
 
-def deletion_of_node(view: ClusterView, spec: NodeSpec, evicted: EvictedNode, guards: list[Guard]) -> list[Write]:
+def node_deletion_writes(view: ClusterView, spec: NodeSpec, evicted: EvictedNode, guards: list[Guard]) -> list[Write]:
     """Return the writes that delete the node's own records, and add guards for the records that they change."""
     node, begun = spec.node, view.key_change
     guards.append(guard(keys.KEY_CHANGE, begun))

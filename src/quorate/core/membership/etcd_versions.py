@@ -23,7 +23,7 @@ def etcd_versions(view: ClusterView) -> EtcdVersions:
     return EtcdVersions(data=max((one.data for one in reports.values()), key=numbers, default=""), members=members)
 
 
-def step_problems(known: EtcdVersions, machine: str, offered: str) -> list[Problem]:
+def version_change_problems(known: EtcdVersions, machine: str, offered: str) -> list[Problem]:
     """Return a problem if a member on this machine must not start with the version `offered`."""
     step = unsafe_step(known, offered)
     if step is None:
@@ -40,4 +40,4 @@ def installed_etcd_problems(view: ClusterView, node: int) -> list[Problem]:
     """Return a problem if the member of a node must not start with the etcd that is installed there."""
     known = view.nodes.get(node)
     installed = software_of(view, node).etcd.installed
-    return step_problems(etcd_versions(view), known.record.name, installed) if known is not None else []
+    return version_change_problems(etcd_versions(view), known.record.name, installed) if known is not None else []

@@ -14,9 +14,9 @@ from typing import Final
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_clone_instance
 from quorate.core.fencing.required_proof import groups_that_need_proof
-from quorate.core.membership.deletion_of_node import deletion_of_node, evicted_node, removal_of_traces
-from quorate.core.placement.choose import place
-from quorate.core.quorum.light_witness_view import light_witness_problem, may_go_on_alone
+from quorate.core.membership.deletion_of_node import cleanup_writes, evicted_node, node_deletion_writes
+from quorate.core.placement.choose import rank_nodes
+from quorate.core.quorum.light_witness_view import light_witness_problem, may_continue_alone
 from quorate.core.quorum.votes import has_majority, majority_of
 from quorate.core.reasons import node_title
 from quorate.model import keys
@@ -34,7 +34,7 @@ class EvictionWait(LocalValue):
     why: str = ""
 
 
-class Commit(LocalValue):
+class EvictionCommit(LocalValue):
     """Next step of an eviction: execute this transaction."""
 
     guards: tuple[Guard, ...]
@@ -43,7 +43,7 @@ class Commit(LocalValue):
     """True if this transaction is the last step, which deletes the node."""
 
 
-EvictionStep = EvictionWait | Commit
+EvictionStep = EvictionWait | EvictionCommit
 
 NOTHING_TO_DO: Final = EvictionWait()
 
@@ -64,21 +64,21 @@ def vote_obstacle(view: ClusterView, node: int) -> str:
     others = (settled | pending) - {node}
     # With a light witness, the other node can remove this vote only if the record allows it to continue alone.
     needs_record = view.quorum_spec.model == "light_witness" and node in settled and len(others) == 1
-    if needs_record and not may_go_on_alone(view, min(others)):
+    if needs_record and not may_continue_alone(view, min(others)):
         why = light_witness_problem(view) or "its record does not allow that"
         return f"the light witness would not let {node_title(view, min(others))} continue alone: {why}"
     return ""
 
 
-def stuck_groups(view: ClusterView, node: int) -> tuple[str, ...]:
+def unmovable_groups(view: ClusterView, node: int) -> tuple[str, ...]:
     """Return the ids of the node's groups that no other node can take now."""
     owned = [group for group, known in view.assignments.items() if known.record.owner == node and group in view.groups]
     without = frozenset({node})
     moving = (group for group in owned if not is_clone_instance(group))  # a clone instance just stops
-    return tuple(g for g in moving if place(view, view.groups[g].record, "move", without=without).best is None)
+    return tuple(g for g in moving if rank_nodes(view, view.groups[g].record, "move", without=without).best is None)
 
 
-def bound_resources(view: ClusterView, node: int) -> tuple[str, ...]:
+def pinned_resources(view: ClusterView, node: int) -> tuple[str, ...]:
     """Return the names of the resources that can run only on `node`."""
     specs = (known.record for known in view.stored_resources.values())
     return tuple(sorted(view.resource_name(spec) for spec in specs if set(spec.possible_owners) == {node}))
@@ -121,9 +121,9 @@ def next_eviction_step(
     ]
     eviction = intent.record.eviction
     if member is None and not spec.votes and not spec.vote_pending:
-        writes, is_last = removal_of_traces(view, node, statuses, guards)
+        writes, is_last = cleanup_writes(view, node, statuses, guards)
         if is_last:
-            writes += deletion_of_node(view, spec, evicted_node(eviction, spec, at, at_s), guards)
-        return Commit(tuple(guards), tuple(writes), removes=is_last)
+            writes += node_deletion_writes(view, spec, evicted_node(eviction, spec, at, at_s), guards)
+        return EvictionCommit(tuple(guards), tuple(writes), removes=is_last)
     obstacle = vote_obstacle(view, node)
     return EvictionWait(f"{with_kind(spec.name)} keeps its vote: {obstacle}" if obstacle else "")

@@ -11,11 +11,11 @@ which nodes may run resources.
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.membership.quarantine import CLOCK_STEP_S, failures_of, is_back, is_uncounted
+from quorate.core.membership.quarantine import CLOCK_TOLERANCE_S, failures_of, has_uncounted_failure, is_rejoining
 from quorate.model.base import LocalValue
 
 
-class Allowance(LocalValue):
+class ExpulsionBudget(LocalValue):
     """Says how many nodes the cluster may still declare down before an operator must check."""
 
     limit: int
@@ -30,7 +30,7 @@ class Allowance(LocalValue):
         return max(self.limit - self.used, 0)
 
 
-def allowance(view: ClusterView, wall_s: float) -> Allowance | None:
+def expulsion_budget(view: ClusterView, wall_s: float) -> ExpulsionBudget | None:
     """Return how many nodes may still be declared down, and until when; None if the cluster has no limit."""
     if view.cluster is None or view.cluster.record.expulsion_limit == 0:
         return None
@@ -40,14 +40,14 @@ def allowance(view: ClusterView, wall_s: float) -> Allowance | None:
         at
         for node in view.node_failures
         for at in failures_of(view, node).expulsions
-        if -CLOCK_STEP_S <= wall_s - at < period_s and at > cluster.failover_resumed_at_s
+        if -CLOCK_TOLERANCE_S <= wall_s - at < period_s and at > cluster.failover_resumed_at_s
     ]
-    fresh = sum(1 for node in view.nodes if not is_back(view, node) and is_uncounted(view, node))
+    fresh = sum(1 for node in view.nodes if not is_rejoining(view, node) and has_uncounted_failure(view, node))
     until_s = min(counted) + period_s if counted else 0.0
-    return Allowance(cluster.expulsion_limit, len(counted) + fresh, period_s, until_s)
+    return ExpulsionBudget(cluster.expulsion_limit, len(counted) + fresh, period_s, until_s)
 
 
 def left(view: ClusterView, wall_s: float) -> int | None:
     """Return how many more nodes may be declared down now; None if there is no limit."""
-    found = allowance(view, wall_s)
+    found = expulsion_budget(view, wall_s)
     return found.left if found is not None else None

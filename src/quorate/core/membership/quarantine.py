@@ -25,10 +25,10 @@ PERIOD_S: Final = 3600.0
 
 FAILURES_KEPT: Final = 64
 
-CLOCK_STEP_S: Final = 300.0
+CLOCK_TOLERANCE_S: Final = 300.0
 """The maximum expected skew between the wall clocks of two coordinators, in seconds."""
 
-FAILURES: Final = frozenset({"lease_over", "watchdog", "ended", "fenced", "confirmed"})
+FAILURE_PROOFS: Final = frozenset({"lease_over", "watchdog", "ended", "fenced", "confirmed"})
 """Proofs of incarnations that ended without a clean stop."""
 
 
@@ -39,7 +39,7 @@ class Quarantine(LocalValue):
     until_s: float
 
 
-class CommonOutage:
+class SharedOutageTracker:
     """Remembers which incarnations have lost their lease together with this node, and have not worked since."""
 
     def __init__(self) -> None:
@@ -48,7 +48,7 @@ class CommonOutage:
         """The nodes whose heartbeats arrive now."""
         self._lease_until = self._renewed_at = 0.0
 
-    def note(self, view: ClusterView, report: Report, profile_lease_s: float) -> None:
+    def handle_report(self, view: ClusterView, report: Report, profile_lease_s: float) -> None:
         """Process the sentinel's latest report.
 
         A longer lease can outlast an outage in which those of others expire.
@@ -67,14 +67,14 @@ class CommonOutage:
             self.victims -= {one.peer for one in heard if one.up and not one.suspended}
 
 
-def threshold(view: ClusterView) -> int:
+def quarantine_threshold(view: ClusterView) -> int:
     """Return how many failures within an hour lead to a quarantine; 0 if the cluster uses no quarantine."""
     return view.cluster.record.quarantine_threshold if view.cluster is not None else 0
 
 
 def _counts(view: ClusterView) -> bool:
     """Return True if the cluster counts failures of nodes, for a quarantine or for the expulsion limit."""
-    return threshold(view) > 0 or (view.cluster is not None and view.cluster.record.expulsion_limit > 0)
+    return quarantine_threshold(view) > 0 or (view.cluster is not None and view.cluster.record.expulsion_limit > 0)
 
 
 def failures_of(view: ClusterView, node: int) -> NodeFailures:
@@ -84,23 +84,23 @@ def failures_of(view: ClusterView, node: int) -> NodeFailures:
 
 
 def _recent_failures(view: ClusterView, node: int, wall_s: float) -> list[float]:
-    return [at for at in failures_of(view, node).failures if -CLOCK_STEP_S <= wall_s - at < PERIOD_S]
+    return [at for at in failures_of(view, node).failures if -CLOCK_TOLERANCE_S <= wall_s - at < PERIOD_S]
 
 
 def is_near_quarantine(view: ClusterView, node: int, wall_s: float) -> bool:
     """Return True if one more failure now would put the node into quarantine."""
-    return 0 < threshold(view) <= len(_recent_failures(view, node, wall_s)) + 1
+    return 0 < quarantine_threshold(view) <= len(_recent_failures(view, node, wall_s)) + 1
 
 
-def is_uncounted(view: ClusterView, node: int) -> bool:
+def has_uncounted_failure(view: ClusterView, node: int) -> bool:
     """Return True if the node's last incarnation ended in a failure that is not counted yet."""
     member = view.authority.members.get(node)
-    if member is None or member.record.state != "down" or member.record.proof not in FAILURES:
+    if member is None or member.record.state != "down" or member.record.proof not in FAILURE_PROOFS:
         return False
     return _counts(view) and member.record.incarnation != failures_of(view, node).last_counted
 
 
-def is_back(view: ClusterView, node: int) -> bool:
+def is_rejoining(view: ClusterView, node: int) -> bool:
     """Return True if the node was declared down after its lease expired, and asks to be admitted again.
 
     Such a node was only unreachable, and the expulsion limit does not count it.
@@ -110,14 +110,14 @@ def is_back(view: ClusterView, node: int) -> bool:
 
 
 def failure_count_transaction(
-    view: ClusterView, wall_s: float, outage: CommonOutage
+    view: ClusterView, wall_s: float, outage: SharedOutageTracker
 ) -> tuple[tuple[Guard, ...], tuple[Put, ...]]:
     """Return the transaction that counts every new failure of a node; empty if there is no new failure."""
     coordinator = view.authority.coordinator
     guards: list[Guard] = []
     writes: list[Put] = []
     for node in sorted(view.nodes):
-        if coordinator is None or not is_uncounted(view, node):
+        if coordinator is None or not has_uncounted_failure(view, node):
             continue
         member, known = view.authority.members[node], view.node_failures.get(node)
         key = f"{keys.NODE_FAILURES}{node}"
@@ -127,21 +127,21 @@ def failure_count_transaction(
         # The heartbeat about the end of a clean stop can arrive before the record of its beginning.
         has_stopped = member.record.proof == "ended" and view.node_intent(node).stopping
         guards.append(guard(f"{keys.INTENT_NODE}{node}", view.node_intents.get(node)))
-        if not (has_stopped or is_back(view, node) or (is_victim and node in outage.heard)):
+        if not (has_stopped or is_rejoining(view, node) or (is_victim and node in outage.heard)):
             expulsions = (*expulsions, wall_s)[-FAILURES_KEPT:]
         failures = failures_of(view, node).failures if is_victim or has_stopped else (*recent, wall_s)[-FAILURES_KEPT:]
         made = NodeFailures(last_counted=member.record.incarnation, failures=failures, expulsions=expulsions)
         guards.append(guard(key, known))
-        guards += [Unchanged(keys.member(node), member.revision), *view.authority.listing(node)]
+        guards += [Unchanged(keys.member(node), member.revision), *view.authority.eviction_guards(node)]
         writes.append(Put(key, encode(made)))
     if coordinator is not None and writes:
         guards.append(Unchanged(keys.COORDINATOR, coordinator.revision))
     return tuple(guards), tuple(writes)
 
 
-def quarantine(view: ClusterView, node: int, wall_s: float) -> Quarantine | None:
+def quarantine_of(view: ClusterView, node: int, wall_s: float) -> Quarantine | None:
     """Return the quarantine of the node at `wall_s`; None if the node is not in quarantine."""
-    limit, failures = threshold(view), failures_of(view, node).failures
+    limit, failures = quarantine_threshold(view), failures_of(view, node).failures
     if not limit or not failures or view.cluster is None:
         return None
     if (member := view.authority.members.get(node)) is not None and member.record.proof == "released":
@@ -150,12 +150,12 @@ def quarantine(view: ClusterView, node: int, wall_s: float) -> Quarantine | None
     count = sum(1 for at in failures if newest - at < PERIOD_S)
     duration_s = view.cluster.record.quarantine_duration_s
     # If a clock was set back, the quarantine lasts only a little longer than its duration.
-    lasts = -CLOCK_STEP_S <= wall_s - newest < duration_s
+    lasts = -CLOCK_TOLERANCE_S <= wall_s - newest < duration_s
     return Quarantine(count, newest + duration_s) if lasts and count >= limit else None
 
 
 def waiting_in_quarantine(view: ClusterView, wall_s: float) -> list[int]:
     """Return the nodes in quarantine that ask to be admitted and are heard. A join request alone may be stale."""
     up = view.authority.up()
-    asking = (node for node in sorted(view.authority.joins.keys() - up.keys()) if quarantine(view, node, wall_s))
+    asking = (node for node in sorted(view.authority.joins.keys() - up.keys()) if quarantine_of(view, node, wall_s))
     return [node for node in asking if any(node in (view.authority.hears(other) or ()) for other in up)]

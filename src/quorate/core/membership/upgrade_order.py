@@ -6,7 +6,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.versions import software_of
 
 
-def open_upgrade(view: ClusterView, node: int) -> str:
+def pending_upgrade(view: ClusterView, node: int) -> str:
     """Return the id of the node's pending upgrade request; an empty string if there is none."""
     request, member = view.node_intent(node).upgrade, view.authority.up().get(node)
     if request is None or member is None or request.incarnation != member.record.incarnation:
@@ -21,5 +21,5 @@ def next_upgrade(view: ClusterView) -> int:
     """
     if any(software_of(view, node).etcd.restarts for node in view.authority.up()):
         return 0
-    requests = {node: view.node_intent(node).upgrade for node in view.authority.up() if open_upgrade(view, node)}
+    requests = {node: view.node_intent(node).upgrade for node in view.authority.up() if pending_upgrade(view, node)}
     return min(((one.turn, node) for node, one in requests.items() if one is not None), default=(0, 0))[1]

@@ -22,14 +22,14 @@ PROPERTY_LEVELS: Final = {
 """The functional level that each property newer than version 1.0 requires."""
 
 
-class Range(LocalValue):
+class ReleaseRange(LocalValue):
     """A cluster's ClusterHighestVersion and ClusterLowestVersion, as release numbers."""
 
     highest: int
     lowest: int
 
 
-def cluster_range(active: Iterable[Software]) -> Range | None:
+def release_range(active: Iterable[Software]) -> ReleaseRange | None:
     """Return the range of releases with which the nodes that are up can work; None if no node is up.
 
     `highest` is the lowest release of all nodes that are up. `lowest` is the highest of the lowest releases with which
@@ -38,7 +38,7 @@ def cluster_range(active: Iterable[Software]) -> Range | None:
     found = tuple(active)
     if not found:
         return None
-    return Range(min(one.release for one in found), max(one.lowest_release for one in found))
+    return ReleaseRange(min(one.release for one in found), max(one.lowest_release for one in found))
 
 
 def software_of(view: ClusterView, node: int) -> Software:
@@ -81,7 +81,7 @@ def incompatibility(view: ClusterView, node: int, offered: Software) -> str:
     if offered.release < level:
         return f"release {offered.release} does not support the functional level {level} of the cluster"
     active = active_software(view, without=node)
-    span = cluster_range(active)
+    span = release_range(active)
     if span is None:
         return ""
     if span.highest not in (offered.release, offered.lowest_release) and offered.release != span.lowest:

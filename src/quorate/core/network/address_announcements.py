@@ -15,20 +15,20 @@ from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final
 
-GAP_S: Final = 0.5
+MIN_INTERVAL_S: Final = 0.5
 """The minimum interval between two announcements on one network, in seconds. It doubles while the network stays
 silent."""
-MAX_GAP_S: Final = 10.0
+MAX_INTERVAL_S: Final = 10.0
 REFUSED_AFTER_S: Final = 30.0
 
 
 @dataclass(slots=True)
 class _Silence:
     since: float
-    gap_s: float = GAP_S
+    gap_s: float = MIN_INTERVAL_S
 
 
-class Announcements:
+class AnnouncementSchedule:
     """Decides when one node announces its addresses on its networks.
 
     All times are seconds on the node's boot-time clock.
@@ -50,7 +50,7 @@ class Announcements:
             last = self._announced_at.get(network)
             if not waits and (last is None or now >= last + silence.gap_s):
                 again = last is not None and last >= silence.since
-                silence.gap_s = min(2 * silence.gap_s, MAX_GAP_S) if again else silence.gap_s
+                silence.gap_s = min(2 * silence.gap_s, MAX_INTERVAL_S) if again else silence.gap_s
                 self._announced_at[network] = now
                 found.append(network)
         return tuple(found)

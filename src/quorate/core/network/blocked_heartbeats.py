@@ -13,27 +13,27 @@ from quorate.core.authority.timings import Timings
 from quorate.core.cluster_view import ClusterView
 from quorate.core.quorum.votes import MAX_VOTERS
 
-Pair = tuple[int, int]
+NodePair = tuple[int, int]
 """Two nodes, of which the first does not hear the second."""
 
 
-def are_paths_late(view: ClusterView) -> bool:
+def are_path_reports_staggered(view: ClusterView) -> bool:
     """Return True if the cluster is so large that its nodes stagger the writes of their path statuses."""
     return len(view.nodes) > MAX_VOTERS
 
 
-def paths_turn_s(view: ClusterView, node: int, timings: Timings) -> float:
+def path_report_delay_s(view: ClusterView, node: int, timings: Timings) -> float:
     """Return how many seconds a node waits before it writes which nodes it hears (decision 0269).
 
     When a node joins or fails, every other node writes a new status, and all nodes must read all of them. So in a large
     cluster these writes are staggered, and begin only when a takeover is over.
     """
-    if not are_paths_late(view):
+    if not are_path_reports_staggered(view):
         return 0.0
     return 2 * (timings.takeover_bound_s + sum(other < node for other in view.nodes) * timings.heartbeat_s)
 
 
-def find_blocked_pairs(view: ClusterView) -> frozenset[Pair]:
+def find_blocked_pairs(view: ClusterView) -> frozenset[NodePair]:
     """Return every pair of nodes that are up although no heartbeat passes between them on any network."""
     up = view.authority.up()
     received_by_node = {node: _received(view, node) for node in up if view.authority.hears(node) is not None}
@@ -44,14 +44,14 @@ def find_blocked_pairs(view: ClusterView) -> frozenset[Pair]:
     )
 
 
-def find_blocked_joiners(view: ClusterView) -> frozenset[Pair]:
+def find_blocked_joiners(view: ClusterView) -> frozenset[NodePair]:
     """Return the coordinator paired with each joining node with which it does not exchange heartbeats."""
     coordinator = view.authority.coordinator
     leader = coordinator.record.node if coordinator is not None else 0
     heard = view.authority.hears(leader)
     if heard is None:
         return frozenset()
-    passing = heard - blocked_at(view, leader)
+    passing = heard - one_way_peers(view, leader)
     return frozenset((leader, node) for node in view.authority.joins.keys() - view.authority.up().keys() - passing)
 
 
@@ -70,7 +70,7 @@ def is_blocked_from_joining(view: ClusterView, node: int) -> bool:
     )
 
 
-def blocked_at(view: ClusterView, node: int) -> frozenset[int]:
+def one_way_peers(view: ClusterView, node: int) -> frozenset[int]:
     """Return the nodes whose heartbeats arrive at `node`, but that do not get the heartbeats of `node`."""
     return frozenset(peer for peers in view.paths[node].record.blocked.values() for peer in peers)
 
@@ -88,9 +88,9 @@ class BlockedPairTimers:
     """Measures how long heartbeats have been blocked between each pair of nodes, according to the store."""
 
     def __init__(self) -> None:
-        self._since: dict[tuple[Pair, tuple[str, str], tuple[str, str]], float] = {}
+        self._since: dict[tuple[NodePair, tuple[str, str], tuple[str, str]], float] = {}
 
-    def look(self, view: ClusterView, now: float, timeout_s: float) -> frozenset[Pair]:
+    def update(self, view: ClusterView, now: float, timeout_s: float) -> frozenset[NodePair]:
         """Return the pairs whose heartbeats have been blocked for `timeout_s` seconds.
 
         An admission restarts the count.

@@ -11,7 +11,7 @@ import ipaddress
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from quorate.core.authority.heartbeat_intervals import HeartbeatSettings, NodeLocation, Paces, paces_of
+from quorate.core.authority.heartbeat_intervals import HeartbeatSettings, NodeLocation, PeerTimings, peer_timings_of
 from quorate.core.authority.timings import Timings
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import LocalValue, MutableState, replace
@@ -29,7 +29,7 @@ the machines.
 """
 
 
-class Findings(LocalValue):
+class DiscoveryResult(LocalValue):
     """The records that must be written because the nodes reported new networks or addresses."""
 
     networks: tuple[NetworkSpec, ...] = ()
@@ -54,16 +54,16 @@ def virtual_ips(view: ClusterView) -> frozenset[str]:
     return frozenset(address for value in values if isinstance(value, str) and (address := _address(value)))
 
 
-def reportable(view: ClusterView, adapters: Iterable[AdapterStatus]) -> tuple[AdapterStatus, ...]:
+def reportable_adapters(view: ClusterView, adapters: Iterable[AdapterStatus]) -> tuple[AdapterStatus, ...]:
     """Return a node's adapters with the addresses that it must report.
 
     Virtual IPs, fabric addresses and link-local addresses are left out.
     """
-    services = virtual_ips(view)
+    vips = virtual_ips(view)
     fabric = _fabric(view)
     found = []
     for adapter in adapters:
-        kept = tuple(text for text in adapter.addresses if _is_reportable(text, services, fabric))
+        kept = tuple(text for text in adapter.addresses if _is_reportable(text, vips, fabric))
         if kept:
             found.append(replace(adapter, addresses=kept))
     return tuple(sorted(found, key=lambda adapter: adapter.name))
@@ -87,10 +87,10 @@ def _fabric(view: ClusterView) -> Subnet | None:
     return ipaddress.ip_network(prefix) if prefix else None
 
 
-def _is_reportable(text: str, services: frozenset[str], fabric: Subnet | None) -> bool:
+def _is_reportable(text: str, vips: frozenset[str], fabric: Subnet | None) -> bool:
     interface = ipaddress.ip_interface(text)
     address = interface.ip
-    if str(address) in services or address.is_link_local or address.is_loopback or address.is_multicast:
+    if str(address) in vips or address.is_link_local or address.is_loopback or address.is_multicast:
         return False
     if fabric is not None and address.version == fabric.version and address in fabric:
         return False
@@ -104,17 +104,17 @@ def networks_without_heartbeats(view: ClusterView) -> tuple[str, ...]:
     return tuple(sorted({name for name, carries in recorded.items() if not carries} | given.keys() - recorded.keys()))
 
 
-def metrics(view: ClusterView) -> dict[str, int]:
+def network_metrics(view: ClusterView) -> dict[str, int]:
     """Return, for the name of each network, the metric that the cluster uses for it."""
     return {known.record.name: known.record.effective_metric for known in view.networks.values()}
 
 
 def timings_of(cluster: ClusterSpec) -> Timings:
     """Return the timings within a subnet, from the cluster's profile and its own heartbeat settings."""
-    return settings_of(cluster).timings()
+    return heartbeat_settings_of(cluster).timings()
 
 
-def settings_of(cluster: ClusterSpec) -> HeartbeatSettings:
+def heartbeat_settings_of(cluster: ClusterSpec) -> HeartbeatSettings:
     """Return the heartbeat settings of the cluster."""
     return HeartbeatSettings(
         cluster.profile,
@@ -139,18 +139,20 @@ def locations_of(nodes: Iterable[NodeSpec], quiet: Iterable[str]) -> dict[int, N
     return {spec.node: NodeLocation(spec.site, spec.addresses.keys() - silent) for spec in nodes}
 
 
-def heartbeat_intervals_of(cluster: ClusterSpec, node: int, nodes: Iterable[NodeSpec], quiet: Iterable[str]) -> Paces:
+def heartbeat_intervals_of(
+    cluster: ClusterSpec, node: int, nodes: Iterable[NodeSpec], quiet: Iterable[str]
+) -> PeerTimings:
     """Return the heartbeat intervals and suspicion times between `node` and all other nodes."""
-    return paces_of(settings_of(cluster), node, locations_of(nodes, quiet))
+    return peer_timings_of(heartbeat_settings_of(cluster), node, locations_of(nodes, quiet))
 
 
-def discover(view: ClusterView) -> Findings:
+def discover(view: ClusterView) -> DiscoveryResult:
     """Return the records that must be written because the nodes reported new networks or addresses."""
     if view.cluster is None:
-        return Findings()
+        return DiscoveryResult()
     cluster = view.cluster.record
     known = {spec.id: spec for spec in (k.record for k in view.networks.values())}
-    networks = {**named_at_creation(cluster, known), **known}
+    networks = {**initial_networks(cluster, known), **known}
     sightings = _sightings(view)
     for subnet in sorted(sightings, key=lambda net: (net.version, int(net.network_address), net.prefixlen)):
         sighting = sightings[subnet]
@@ -168,7 +170,7 @@ def discover(view: ClusterView) -> Findings:
             )
             networks[made.id] = made
     changed = tuple(spec for spec in networks.values() if known.get(spec.id) != spec)
-    return Findings(changed, _moved_nodes(view, networks.values()))
+    return DiscoveryResult(changed, _moved_nodes(view, networks.values()))
 
 
 def network_id(cluster: ClusterSpec, prefix: str) -> str:
@@ -179,7 +181,7 @@ def network_id(cluster: ClusterSpec, prefix: str) -> str:
     return "-".join((text[:8], text[8:12], text[12:16], text[16:20], text[20:]))
 
 
-def named_at_creation(cluster: ClusterSpec, known: Mapping[str, NetworkSpec]) -> dict[str, NetworkSpec]:
+def initial_networks(cluster: ClusterSpec, known: Mapping[str, NetworkSpec]) -> dict[str, NetworkSpec]:
     """Return the networks that were named in `quorate cluster create` and have no record yet."""
     given: list[tuple[str, str, NetworkRole]] = [(name, prefix, "both") for name, prefix in cluster.networks.items()]
     given += [(name, prefix, "client") for name, prefix in cluster.client_networks.items()]

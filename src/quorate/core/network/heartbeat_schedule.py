@@ -9,13 +9,13 @@ The sentinel loads this module, so it uses the standard library only.
 
 from __future__ import annotations
 
-from quorate.core.authority.heartbeat_intervals import Paces
+from quorate.core.authority.heartbeat_intervals import PeerTimings
 
 
 class HeartbeatSchedule:
     """Says when the next heartbeats are due. Peers with the same interval get their heartbeats at the same time."""
 
-    def __init__(self, paces: Paces, now: float) -> None:
+    def __init__(self, paces: PeerTimings, now: float) -> None:
         self._paces = paces
         self._due_at = {pace.heartbeat_s: now for pace in (paces.base, *paces.by_node.values())}
         """For each heartbeat interval: when the next heartbeats with this interval are due."""
@@ -32,7 +32,7 @@ class HeartbeatSchedule:
             self._due_at[interval_s] = now + interval_s
         return due
 
-    def follow(self, coordinator: int, now: float) -> None:
+    def align_to(self, coordinator: int, now: float) -> None:
         """Schedule the next heartbeats half an interval after the coordinator's, which has just arrived.
 
         No heartbeat is delayed by more than a quarter of the interval, so the phase shift causes no suspicion.

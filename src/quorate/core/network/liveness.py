@@ -1,6 +1,6 @@
 """Record which peers this node hears on which networks, and since when a peer has been silent.
 
-Time in which the sentinel process itself was stalled does not count as silence of the peers (`stalled`).
+Time in which the sentinel process itself was stalled does not count as silence of the peers (`record_stall`).
 """
 
 from __future__ import annotations
@@ -9,12 +9,12 @@ from dataclasses import dataclass, field
 from operator import attrgetter
 from typing import Final
 
-from quorate.core.authority.heartbeat_intervals import Paces
+from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.messages import Heartbeat, Peer
 
 MISSED_LIMIT = 2
 """A path counts as lost if it misses this number of heartbeats that another network delivered."""
-_NEWS: Final = attrgetter("ended", "released_epoch", "up", "acting", "epoch", "heard", "suspended")
+_SIGNIFICANT_FIELDS: Final = attrgetter("ended", "released_epoch", "up", "acting", "epoch", "heard", "suspended")
 """Returns the fields of a heartbeat whose change is significant."""
 
 
@@ -39,17 +39,17 @@ class PeerMonitor:
     Each peer has its own suspicion time (`core.authority.heartbeat_intervals`).
     """
 
-    def __init__(self, paces: Paces) -> None:
+    def __init__(self, paces: PeerTimings) -> None:
         self._paces = paces
-        self._quickest_s = paces.quickest_s
+        self._quickest_s = paces.min_interval_s
         self._latest_heartbeats: dict[Peer, _PeerHeartbeat] = {}
         self._watched: dict[Peer, float] = {}
         self._due = 0.0
         """The time before which no monitored peer becomes silent. Once it is in the past, it must be recalculated."""
 
-    def set_intervals(self, paces: Paces) -> None:
+    def set_intervals(self, paces: PeerTimings) -> None:
         """Use the heartbeat intervals and suspicion times of `paces` from now on."""
-        self._paces, self._quickest_s = paces, paces.quickest_s
+        self._paces, self._quickest_s = paces, paces.min_interval_s
         self._due = 0.0
 
     def _suspicion_s(self, peer: Peer) -> float:
@@ -71,7 +71,7 @@ class PeerMonitor:
         if heartbeat.serial <= peer_heartbeat.heartbeat.serial:
             return was_silent
         old, peer_heartbeat.heartbeat = peer_heartbeat.heartbeat, heartbeat
-        return was_silent or _NEWS(old) != _NEWS(heartbeat)
+        return was_silent or _SIGNIFICANT_FIELDS(old) != _SIGNIFICANT_FIELDS(heartbeat)
 
     def _forget_previous(self, sender: Peer) -> None:
         """Keep only the two latest incarnations of a node."""
@@ -84,12 +84,12 @@ class PeerMonitor:
         self._watched = {peer: self._watched.get(peer, now) for peer in peers}
         self._due = 0.0
 
-    def excuse(self, peer: Peer, until: float) -> None:
+    def ignore_silence(self, peer: Peer, until: float) -> None:
         """Ignore a resting peer's silence until this time. That never delays the suspicion of a monitored peer."""
         if peer in self._latest_heartbeats:
             self._latest_heartbeats[peer].excused_until = until
 
-    def stalled(self, for_s: float, now: float) -> None:
+    def record_stall(self, for_s: float, now: float) -> None:
         """Do not count the time in which this process was stalled as silence of the peers.
 
         Only the stall itself is left out, because a machine that is short of CPU time stalls the process repeatedly.
@@ -97,7 +97,7 @@ class PeerMonitor:
         self._watched = {peer: min(now, self._last(peer) + for_s) for peer in self._watched}
         self._due = 0.0
 
-    def silent(self, now: float) -> tuple[Peer, ...]:
+    def silent_peers(self, now: float) -> tuple[Peer, ...]:
         """Return the monitored peers that were heard on no network for the suspicion time (design §4 rule 5)."""
         return tuple(peer for peer in self._watched if now - self._last(peer) >= self._suspicion_s(peer))
 
@@ -149,6 +149,6 @@ class PeerMonitor:
             network: at
             for network, (at, serial) in peer_heartbeat.by_network.items()
             if now - max(at, peer_heartbeat.excused_until)
-            < (pace.suspicion_s if newest - serial < MISSED_LIMIT else pace.path_late_s)
+            < (pace.suspicion_s if newest - serial < MISSED_LIMIT else pace.path_timeout_s)
         }
         return tuple(sorted(fresh, key=lambda network: -fresh[network]))

@@ -82,7 +82,7 @@ def _interface(view: ClusterView, node: NodeSpec, network: NetworkSpec) -> Netwo
     return NetworkInterface(node.node, address, adapter)
 
 
-def _carries(view: ClusterView, interface: NetworkInterface) -> bool:
+def _has_link(view: ClusterView, interface: NetworkInterface) -> bool:
     """Return True if the interface's adapter has a link.
 
     If the node has not reported its adapters in this incarnation, assume that it has one.
@@ -113,7 +113,7 @@ def _row(view: ClusterView, network: NetworkSpec, node: int) -> tuple[int, ...] 
 
 def _reached(view: ClusterView, network: NetworkSpec, up: Mapping[int, NetworkInterface]) -> dict[int, frozenset[int]]:
     """Return for each node the nodes that it reaches on the network, and that reach it."""
-    linked = {node for node, interface in up.items() if _carries(view, interface)}
+    linked = {node for node, interface in up.items() if _has_link(view, interface)}
     rows = {node: _row(view, network, node) if network.carries_heartbeats else None for node in linked}
     hears = {node: (linked if row is None else linked.intersection(row)) - {node} for node, row in rows.items()}
     return {node: frozenset(other for other in hears.get(node, ()) if node in hears[other]) for node in up}

@@ -19,15 +19,15 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from quorate.core.authority.heartbeat_intervals import Paces
+from quorate.core.authority.heartbeat_intervals import PeerTimings
 
-WINDOW = 64
+LOSS_WINDOW = 64
 """Lost heartbeats are counted among this number of recent heartbeats."""
 SMOOTHING = 8
 """Each new round-trip time has a weight of one eighth in the moving average, as in RFC 6298."""
-LARGE_EVERY = 8
+MTU_PROBE_EVERY = 8
 """A large datagram is sent after this number of heartbeats."""
-LARGE_MISSED_LIMIT = 3 * LARGE_EVERY
+LARGE_MISSED_LIMIT = 3 * MTU_PROBE_EVERY
 """If more heartbeats than this arrive without a large datagram, the path counts as one that loses large packets."""
 MAX_HISTORY = 40
 """The maximum number of heartbeats in the history of a lost path (behaviours 05 §1, RouteHistoryLength)."""
@@ -56,7 +56,7 @@ class PathState(NamedTuple):
     """True if heartbeats pass, but large packets are lost in at least one direction."""
 
 
-def has_healed(before: Iterable[PathState], now: Iterable[PathState]) -> bool:
+def has_path_recovered(before: Iterable[PathState], now: Iterable[PathState]) -> bool:
     """Return True if a path that was lost works again.
 
     Machines behind the fault may have forgotten where the virtual IPs are, or have learned a previous owner.
@@ -87,7 +87,7 @@ class _Path:
     since: float
     at: float = 0.0
     first_serial: int = 0
-    serials: deque[int] = field(default_factory=lambda: deque(maxlen=WINDOW))
+    serials: deque[int] = field(default_factory=lambda: deque(maxlen=LOSS_WINDOW))
     last: deque[tuple[int, float]] = field(default_factory=lambda: deque(maxlen=MAX_HISTORY))
     round_trip_s: float = -1.0
     received_at: float = 0.0
@@ -105,7 +105,7 @@ class _Path:
 class PeerPaths:
     """Measures all paths from one node to its peers. Each peer has its own heartbeat interval and suspicion time."""
 
-    def __init__(self, paces: Paces) -> None:
+    def __init__(self, paces: PeerTimings) -> None:
         self._paces = paces
         self.history_length = 10
         self._paths: dict[tuple[int, str], _Path] = {}
@@ -115,7 +115,7 @@ class PeerPaths:
         self._resting: set[int] = set()
         self._networks: dict[int, tuple[str, ...]] = {}
 
-    def excuse(self, node: int, until: float) -> None:
+    def ignore_silence(self, node: int, until: float) -> None:
         """Ignore the silence of a resting peer until this time, which is infinite as long as it rests."""
         self._excused_until[node] = until
         (self._resting.add if until == math.inf else self._resting.discard)(node)
@@ -128,13 +128,13 @@ class PeerPaths:
         nodes = sorted(self._networks.keys() - self._resting)
         return ((node, network, self._paths[node, network]) for node in nodes for network in self._networks[node])
 
-    def retime(self, paces: Paces, now: float) -> None:
+    def set_intervals(self, paces: PeerTimings, now: float) -> None:
         """Use the heartbeat intervals and suspicion times of `paces` from now on."""
         if paces != self._paces:
             self._paces = paces
-            self.stalled(now)
+            self.record_stall(now)
 
-    def learn(self, peers: dict[int, tuple[str, ...]], now: float) -> None:
+    def set_paths(self, peers: dict[int, tuple[str, ...]], now: float) -> None:
         """Set which paths exist. The silence of a new path is counted from now."""
         self._networks = peers
         wanted = {(node, network) for node, networks in peers.items() for network in networks}
@@ -167,7 +167,7 @@ class PeerPaths:
         found, path.lost = path.lost, False
         return found
 
-    def received(self, node: int, network: str, now: float) -> None:
+    def record_datagram(self, node: int, network: str, now: float) -> None:
         """Record that a datagram of the peer arrived, whether or not the datagram proves that the peer is alive."""
         path = self._paths.get((node, network))
         if path is not None:
@@ -176,13 +176,13 @@ class PeerPaths:
     def is_any_late(self, now: float) -> bool:
         """Return True if a path is not lost yet, but has been silent for so long that its routes may have to move."""
         return any(
-            not path.lost and self._silent_s(node, path.at, now) >= self._paces.of(node).path_late_s
+            not path.lost and self._silent_s(node, path.at, now) >= self._paces.of(node).path_timeout_s
             for node, _, path in self._expected()
         )
 
     def carry_large_packets(self, node: int) -> bool:
         """Return True if no large datagram of `node` is missing, and all working paths carry large packets."""
-        if any(self._paths[node, network].since_large > LARGE_EVERY for network in self._networks[node]):
+        if any(self._paths[node, network].since_large > MTU_PROBE_EVERY for network in self._networks[node]):
             return False
         return all(path.lost or path.carries_large for path in self._paths.values())
 
@@ -203,7 +203,7 @@ class PeerPaths:
             path.since_large = 0 if large else path.since_large + 1
             path.peer_gets_large = peer_gets_large
 
-    def gets_large(self, node: int, network: str) -> bool:
+    def receives_large_packets(self, node: int, network: str) -> bool:
         """Return True if large datagrams of the peer `node` arrive on `network`."""
         path = self._paths.get((node, network))
         return path is None or path.since_large <= LARGE_MISSED_LIMIT
@@ -213,14 +213,14 @@ class PeerPaths:
         path = self._paths.get((node, network))
         return path is not None and not path.carries_large
 
-    def measured(self, node: int, network: str, round_trip_s: float) -> None:
+    def record_round_trip(self, node: int, network: str, round_trip_s: float) -> None:
         """Record a measured round trip time of one path."""
         path = self._paths.get((node, network))
         if path is not None and round_trip_s >= 0:
             old = path.round_trip_s
             path.round_trip_s = round_trip_s if old < 0 else old + (round_trip_s - old) / SMOOTHING
 
-    def check_time(self, now: float) -> bool:
+    def detect_lost_paths(self, now: float) -> bool:
         """Find the paths that have been silent for the suspicion time. Return True if a path has just been lost."""
         found = False
         for node, _, path in self._expected():
@@ -233,11 +233,11 @@ class PeerPaths:
                 path.history = tuple((serial, round((now - at) * 1000)) for serial, at in kept)
         return found
 
-    def lost(self) -> frozenset[tuple[int, str]]:
-        """Return the paths that were lost when `check_time` was last called."""
+    def lost_paths(self) -> frozenset[tuple[int, str]]:
+        """Return the paths that were lost when `detect_lost_paths` was last called."""
         return frozenset(key for key, path in self._paths.items() if path.lost)
 
-    def stalled(self, now: float) -> None:
+    def record_stall(self, now: float) -> None:
         """Count the silence of all paths from now, because this process was stalled."""
         for path in self._paths.values():
             path.since = now
@@ -275,10 +275,10 @@ class PeerPaths:
         heartbeat_s = self._paces.of(node).heartbeat_s
         if not path.serials:
             expected = int((now - path.since) / heartbeat_s)
-            return (min(expected, WINDOW), min(expected, WINDOW)) if expected > 1 else (0, 0)
+            return (min(expected, LOSS_WINDOW), min(expected, LOSS_WINDOW)) if expected > 1 else (0, 0)
         overdue = max(0, int(self._silent_s(node, last_at, now) / heartbeat_s) - 1)
         newest = self._newest[node] + overdue
-        oldest = max(path.first_serial, newest - WINDOW + 1)
+        oldest = max(path.first_serial, newest - LOSS_WINDOW + 1)
         came = len({serial for serial in path.serials if oldest <= serial <= newest})
         expected = newest - oldest + 1
         return expected, max(0, expected - came)

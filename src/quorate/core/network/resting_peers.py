@@ -21,9 +21,9 @@ from quorate.core.authority.messages import Heartbeat, Order, Peer
 class RestingPeers:
     """Tracks the peers whose heartbeats are currently paused. Times are seconds since this node booted."""
 
-    def __init__(self, node: int, excuse: Callable[[Peer, float], None]) -> None:
-        """`excuse` is a callback that gets a peer, and the time until which its silence is ignored."""
-        self._node, self._excuse = node, excuse
+    def __init__(self, node: int, ignore_silence: Callable[[Peer, float], None]) -> None:
+        """`ignore_silence` is a callback that gets a peer, and the time until which its silence is ignored."""
+        self._node, self._ignore_silence = node, ignore_silence
         self._resting: dict[int, tuple[Peer, float]] = {}
         """For each resting node: its incarnation, and the end of the rest."""
         self._awaited: dict[int, tuple[Heartbeat, set[str]]] = {}
@@ -33,11 +33,11 @@ class RestingPeers:
     def __contains__(self, node: int) -> bool:
         return node in self._resting
 
-    def allows(self, order: Order, peer: Peer) -> bool:
+    def may_rest(self, order: Order, peer: Peer) -> bool:
         """Return True if a peer may rest. The sentinel can know a newer coordinator than the author of the order."""
         return order.coordinator not in (self._node, peer.node) and peer in order.may_rest
 
-    def is_complete(self, heartbeat: Heartbeat, network: str, networks: Collection[str], now: float) -> bool:
+    def record_heartbeat(self, heartbeat: Heartbeat, network: str, networks: Collection[str], now: float) -> bool:
         """Record the arrival of a heartbeat. Return True if it has just shown that all paths to its sender work.
 
         A new heartbeat ends a rest, so that a network that does not deliver it is noticed.
@@ -57,26 +57,26 @@ class RestingPeers:
     def rest(self, peer: Peer, until: float) -> None:
         """Expect no heartbeats from a peer until this node requests them again, which is due at `until`."""
         self._resting[peer.node] = peer, until
-        self._excuse(peer, float("inf"))
+        self._ignore_silence(peer, float("inf"))
 
     def wake(self, node: int, now: float) -> None:
         """Count the silence of a resting node from now. The caller must send heartbeats to it."""
         if (found := self._resting.pop(node, None)) is not None:
-            self._excuse(found[0], now)
+            self._ignore_silence(found[0], now)
 
     def wake_if_due(self, node: int, now: float) -> None:
         """Wake a node whose rest is over."""
         if node in self._resting and self._resting[node][1] <= now:
             self.wake(node, now)
 
-    def follow(self, order: Order, now: float) -> bool:
+    def apply_order(self, order: Order, now: float) -> bool:
         """Wake the peers that the order no longer allows to rest. Return True if there are any."""
-        needed = [node for node, (peer, _) in self._resting.items() if not self.allows(order, peer)]
+        needed = [node for node, (peer, _) in self._resting.items() if not self.may_rest(order, peer)]
         for node in needed:
             self.wake(node, now)
         return bool(needed)
 
-    def notice(self, working: AbstractSet[object]) -> None:
+    def wake_on_fault(self, working: AbstractSet[object]) -> None:
         """End all rests if something has stopped working, because one fault often affects several paths."""
         previous, self._working = self._working, working
         if not previous <= working:

@@ -13,11 +13,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-BETTER_AFTER_S: Final = 5.0
+HOLD_DOWN_S: Final = 5.0
 """How long a better network must have worked before a route returns to it, in seconds."""
 
 
-class RouteChoice:
+class RouteSelector:
     """Chooses the networks over which the etcd connections of one node reach its peers."""
 
     def __init__(self) -> None:
@@ -28,17 +28,17 @@ class RouteChoice:
         self._better_since: dict[int, tuple[str, float]] = {}
 
     def candidates(
-        self, node: int, networks: tuple[str, ...], working: tuple[str, ...], whole: tuple[str, ...], now: float
+        self, node: int, networks: tuple[str, ...], working: tuple[str, ...], full_mtu: tuple[str, ...], now: float
     ) -> tuple[str, ...]:
         """Return the networks to which the route to `node` should move, the best first; empty if it should stay.
 
         `networks` are the networks of the peer. `working` are the networks that deliver the peer's heartbeats.
-        `whole` are the working networks that carry large packets, too.
+        `full_mtu` are the working networks that carry large packets, too.
         """
         current = self.chosen.get(node)
         if current not in networks:
             current = None  # the current network is no longer used, because its role or name was changed
-        usable = [network for network in whole or working if network in networks]
+        usable = [network for network in full_mtu or working if network in networks]
         if current is not None and not usable:
             return ()
         ranked = sorted(usable, key=lambda network: (self.metrics.get(network, 0), network))
@@ -46,7 +46,7 @@ class RouteChoice:
             return ()
         return tuple(dict.fromkeys(network for network in (*ranked, *networks) if network != current))
 
-    def moved(self, node: int, network: str) -> None:
+    def record_route(self, node: int, network: str) -> None:
         """Record that the route to the peer `node` goes over `network` now."""
         self.chosen[node] = network
         self._better_since.pop(node, None)
@@ -60,4 +60,4 @@ class RouteChoice:
         if network != best:
             self._better_since[node] = (best, now)
             return False
-        return now - since >= BETTER_AFTER_S
+        return now - since >= HOLD_DOWN_S

@@ -124,7 +124,7 @@ class PeerSessions:
 
     # ---------------------------------------------------------------- sending
 
-    def address(self, node: int, network: str, now: float) -> Envelope:
+    def envelope_for(self, node: int, network: str, now: float) -> Envelope:
         """Return the envelope for a datagram to the current session of `node`."""
         peer = self._peers.get(node)
         session = peer.sessions.get(peer.current) if peer is not None else None
@@ -145,7 +145,7 @@ class PeerSessions:
 
     # ---------------------------------------------------------------- receiving
 
-    def heartbeat(
+    def check_heartbeat(
         self,
         envelope: Envelope,
         node: int,
@@ -168,7 +168,7 @@ class PeerSessions:
             return Receipt(proves_peer_alive=True, needs_reply=False)
         return self._from_another(peer, envelope, node, sender_identity, sent_at, network, now, suspicion_s)
 
-    def acknowledgement(self, envelope: Envelope, node: int, network: str) -> bool:
+    def accept_acknowledgement(self, envelope: Envelope, node: int, network: str) -> bool:
         """Return True if an acknowledgement of `node` is new, and comes from the session that counts.
 
         The age of an acknowledgement does not matter, because it renews a lease from the time at which its heartbeat

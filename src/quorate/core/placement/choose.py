@@ -8,8 +8,8 @@ which it is worse than the best candidate. The same state of the cluster always 
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.placement.filters import able_nodes, demands, rule_against
-from quorate.core.placement.ranking import Mode, Rule, rules
+from quorate.core.placement.filters import eligible_nodes, requirements_of, violated_constraint
+from quorate.core.placement.ranking import PlacementMode, RankingRule, ranking_rules
 from quorate.core.placement.state import PlacementState, node_obstacle
 from quorate.model.base import LocalValue
 from quorate.model.resources.workload import GroupSpec, Reason
@@ -34,10 +34,10 @@ class Placement(LocalValue):
         return self.candidates[0] if self.candidates else None
 
 
-def place(
-    world: ClusterView | PlacementState,
+def rank_nodes(
+    state: ClusterView | PlacementState,
     group: GroupSpec,
-    mode: Mode,
+    mode: PlacementMode,
     *,
     owner: int = 0,
     without: frozenset[int] = frozenset(),
@@ -48,49 +48,51 @@ def place(
     `owner` is the current owner. The nodes in `without` are excluded. If `room` is False, capacity is ignored, which
     shows the best node for a preemption.
     """
-    able, against, applied, order = _ordered(world, group, mode, owner, without, runs=None, room=room)
+    able, against, applied, order = _ordered(state, group, mode, owner, without, runs=None, room=room)
     candidates = tuple(Candidate(able[at], _why(applied, able, order, rank)) for rank, at in enumerate(order))
     return Placement(candidates, tuple(against))
 
 
-def choose(
-    world: ClusterView | PlacementState,
+def choose_node(
+    state: ClusterView | PlacementState,
     group: GroupSpec,
-    mode: Mode,
+    mode: PlacementMode,
     *,
     owner: int = 0,
     without: frozenset[int] = frozenset(),
     runs: bool | None = None,
 ) -> tuple[Candidate | None, tuple[Reason, ...]]:
-    """Return the best node for a group, and why other nodes cannot own it. For `runs` see `filters.demands`."""
-    able, against, applied, order = _ordered(world, group, mode, owner, without, runs=runs, room=True)
+    """Return the best node for a group, and why other nodes cannot own it. For `runs` see `filters.requirements_of`."""
+    able, against, applied, order = _ordered(state, group, mode, owner, without, runs=runs, room=True)
     best = Candidate(able[order[0]], _why(applied, able, order, 0)) if order else None
     return best, tuple(against)
 
 
 def _ordered(
-    world: ClusterView | PlacementState,
+    state: ClusterView | PlacementState,
     group: GroupSpec,
-    mode: Mode,
+    mode: PlacementMode,
     owner: int,
     without: frozenset[int],
     *,
     runs: bool | None,
     room: bool,
-) -> tuple[list[int], list[Reason], list[Rule], list[int]]:
+) -> tuple[list[int], list[Reason], list[RankingRule], list[int]]:
     """Return the possible nodes, the reasons against the other nodes, the rules that sort the nodes, and the order.
 
     The order is a list of indexes of the possible nodes, the best first.
     """
-    placement_state = world if isinstance(world, PlacementState) else PlacementState(world)
-    able, against = able_nodes(placement_state, group, demands(placement_state, group, runs=runs, room=room), without)
-    applied = rules(placement_state, group, able, mode, owner)
+    placement_state = state if isinstance(state, PlacementState) else PlacementState(state)
+    able, against = eligible_nodes(
+        placement_state, group, requirements_of(placement_state, group, runs=runs, room=room), without
+    )
+    applied = ranking_rules(placement_state, group, able, mode, owner)
     columns = [rule.numbers for rule in applied]
     order = [row[-1] for row in sorted(zip(*columns, range(len(able)), strict=True))]
     return able, against, applied, order
 
 
-def _why(applied: list[Rule], able: list[int], order: list[int], rank: int) -> Reason:
+def _why(applied: list[RankingRule], able: list[int], order: list[int], rank: int) -> Reason:
     """Return the rule that decides the rank of a candidate.
 
     By the returned rule, the best candidate is better than the second, and every other candidate is worse than the
@@ -110,12 +112,14 @@ def _why(applied: list[Rule], able: list[int], order: list[int], rank: int) -> R
 
 
 def placement_violation(
-    world: ClusterView | PlacementState, group: GroupSpec, node: int, *, runs: bool | None = None
+    state: ClusterView | PlacementState, group: GroupSpec, node: int, *, runs: bool | None = None
 ) -> Reason | None:
-    """Return why `node` cannot own the group now; None if it can. For `runs` see `filters.demands`."""
-    view, wall_s = (world.view, world.wall_s) if isinstance(world, PlacementState) else (world, 0.0)
+    """Return why `node` cannot own the group now; None if it can. For `runs` see `filters.requirements_of`."""
+    view, wall_s = (state.view, state.wall_s) if isinstance(state, PlacementState) else (state, 0.0)
     found = node_obstacle(view, node, wall_s)
     if found is not None:
         return found
-    placement_state = world if isinstance(world, PlacementState) else PlacementState(view)
-    return rule_against(placement_state, group, node, demands(placement_state, group, runs=runs, room=True))
+    placement_state = state if isinstance(state, PlacementState) else PlacementState(view)
+    return violated_constraint(
+        placement_state, group, node, requirements_of(placement_state, group, runs=runs, room=True)
+    )

@@ -20,10 +20,10 @@ from typing import Final
 from quorate.core.checks import missing_label
 from quorate.core.copies import instance_obstacle, serving_nodes
 from quorate.core.missing_types import awaited_type, missing_type, types_to_check
-from quorate.core.occupancy import APART, STRICT, TOGETHER
+from quorate.core.occupancy import AFFINITY, ANTI_AFFINITY, ENFORCED_ANTI_AFFINITY
 from quorate.core.placement.readers import reader_obstacle, reads_replicas
 from quorate.core.placement.replicas import replica_obstacle
-from quorate.core.placement.state import EMPTYING_REASONS, PlacementState
+from quorate.core.placement.state import EVACUATION_CODES, PlacementState
 from quorate.core.unit_control import missing_unit, units_of
 from quorate.model.base import LocalValue
 from quorate.model.resources.copies import instance_node
@@ -31,9 +31,9 @@ from quorate.model.resources.workload import GroupSpec, Reason, ResourceSpec, wa
 
 INSTANCE_CODES: Final = frozenset({"copy_absent", "copy_failed", "copy_starts", "copy_stopped"})
 """Reasons against a node on which a clone instance that the group needs does not work."""
-BY_OTHERS: Final = INSTANCE_CODES | {"lacks_capacity", "anti_affinity", "companions_elsewhere"}
+OTHER_GROUP_CODES: Final = INSTANCE_CODES | {"lacks_capacity", "anti_affinity", "companions_elsewhere"}
 """Reasons against a node that clear when other groups move, without any change of the group or the node."""
-BY_RULE: Final = BY_OTHERS | {
+CONSTRAINT_CODES: Final = OTHER_GROUP_CODES | {
     "not_possible_owner",
     "label_missing",
     "type_awaited",
@@ -56,7 +56,7 @@ def allowed_nodes(members: dict[str, ResourceSpec]) -> frozenset[int] | None:
     return found
 
 
-def not_an_owner(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
+def possible_owner_violation(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
     """Return a reason with the first resource for which the node is not a possible owner; None if there is none."""
     for resource in placement_state.view.resources_of.get(group.id, {}).values():
         if resource.possible_owners and node not in resource.possible_owners:
@@ -64,34 +64,38 @@ def not_an_owner(placement_state: PlacementState, group: GroupSpec, node: int) -
     return None
 
 
-def enforced_apart(placement_state: PlacementState, group: GroupSpec) -> bool:
+def enforces_anti_affinity(placement_state: PlacementState, group: GroupSpec) -> bool:
     """Return True if the group's anti-affinity is a hard constraint: it stays offline rather than violate it."""
     everywhere = placement_state.view.cluster_spec.cluster_enforced_anti_affinity
     return bool(group.anti_affinity_class_names) and (group.anti_affinity_enforced or everywhere)
 
 
-def apart_conflict(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
+def anti_affinity_conflict(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
     """Return a reason against the node if a group with a common anti-affinity class is at its location, or None."""
     names, level = group.anti_affinity_class_names, group.separation_level
-    if not names or not placement_state.hosted(group, node, level, APART, names):
+    if not names or not placement_state.count_at_location(group, node, level, ANTI_AFFINITY, names):
         return None
-    shared = next(name for name in names if placement_state.hosted(group, node, level, APART, (name,)))
+    shared = next(
+        name for name in names if placement_state.count_at_location(group, node, level, ANTI_AFFINITY, (name,))
+    )
     return Reason(code="anti_affinity", node=node, subject=shared, detail=level)
 
 
-def strict_conflict(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
+def enforced_anti_affinity_conflict(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
     """Return a reason against the node if another group at its location enforces a common anti-affinity class."""
     names = group.anti_affinity_class_names
-    for level, kind in STRICT.items():
-        if placement_state.hosted(group, node, level, kind, names):
-            shared = next(name for name in names if placement_state.hosted(group, node, level, kind, (name,)))
+    for level, kind in ENFORCED_ANTI_AFFINITY.items():
+        if placement_state.count_at_location(group, node, level, kind, names):
+            shared = next(
+                name for name in names if placement_state.count_at_location(group, node, level, kind, (name,))
+            )
             return Reason(code="anti_affinity", node=node, subject=shared, detail=level)
     return None
 
 
 def incompatible_groups(placement_state: PlacementState, group: GroupSpec) -> list[str]:
     """Return the groups with which `group` must not be colocated, because of its settings or of theirs."""
-    own = enforced_apart(placement_state, group)
+    own = enforces_anti_affinity(placement_state, group)
     found = {
         other
         for name in group.anti_affinity_class_names
@@ -101,7 +105,7 @@ def incompatible_groups(placement_state: PlacementState, group: GroupSpec) -> li
     return sorted(o for o in found if o != group.id and (own or groups[o].record.anti_affinity_enforced))
 
 
-def companions(placement_state: PlacementState, group: GroupSpec) -> frozenset[int]:
+def affinity_nodes(placement_state: PlacementState, group: GroupSpec) -> frozenset[int]:
     """Return the nodes that host groups with an affinity class of `group`.
 
     Nodes that all groups are leaving are left out.
@@ -109,8 +113,8 @@ def companions(placement_state: PlacementState, group: GroupSpec) -> frozenset[i
     names = group.affinity_class_names
     if not names:
         return frozenset()
-    entries = [(TOGETHER, name.casefold()) for name in names]
-    own = placement_state.occupancy.share(group.id)
+    entries = [(AFFINITY, name.casefold()) for name in names]
+    own = placement_state.occupancy.allocation(group.id)
     home, brings = (own.node, own.classes) if own is not None else (0, ())
     return frozenset(
         node
@@ -126,7 +130,7 @@ def _is_emptied(placement_state: PlacementState, node: int) -> bool:
     Affinity does not attract groups to such a node, so that one of them can move away first.
     """
     found = placement_state.barred.get(node)
-    return found is not None and found.code in EMPTYING_REASONS
+    return found is not None and found.code in EVACUATION_CODES
 
 
 def capacity_violation(placement_state: PlacementState, group: GroupSpec, node: int) -> Reason | None:
@@ -142,17 +146,17 @@ def capacity_violation(placement_state: PlacementState, group: GroupSpec, node: 
 def missing_capacity(placement_state: PlacementState, group: GroupSpec, node: int) -> dict[str, int]:
     """Return every kind of capacity of which the node has too little for the group, with the amount that is left."""
     load, capacity = placement_state.occupancy.load(node), placement_state.spec(node).capacity
-    own = placement_state.occupancy.share(group.id)
+    own = placement_state.occupancy.allocation(group.id)
     found: dict[str, int] = {}
     for name, amount in group.demand.items():
-        taken = load.used.get(name, 0) - (own.demand.get(name, 0) if own is not None and own.on(node) else 0)
+        taken = load.used.get(name, 0) - (own.demand.get(name, 0) if own is not None and own.is_on(node) else 0)
         left = capacity.get(name, 0) - taken
         if amount > left:
             found[name] = left
     return found
 
 
-class Demands(LocalValue):
+class Requirements(LocalValue):
     """What one group requires of its node, calculated once for all nodes."""
 
     allowed: frozenset[int] | None
@@ -177,7 +181,7 @@ class Demands(LocalValue):
     """True if the node must have enough capacity for the group."""
 
     @property
-    def none(self) -> bool:
+    def is_unconstrained(self) -> bool:
         """True if every node can own the group."""
         requirements = (
             self.labels,
@@ -193,7 +197,9 @@ class Demands(LocalValue):
         return self.allowed is None and self.serving is None and not any(requirements)
 
 
-def demands(placement_state: PlacementState, group: GroupSpec, *, runs: bool | None, room: bool) -> Demands:
+def requirements_of(
+    placement_state: PlacementState, group: GroupSpec, *, runs: bool | None, room: bool
+) -> Requirements:
     """Return what the group requires of its node.
 
     `runs` says whether the group will run on the node; if None, the group's intent decides. A group that does not run
@@ -202,25 +208,27 @@ def demands(placement_state: PlacementState, group: GroupSpec, *, runs: bool | N
     runs = wants_online(placement_state.view.intent(group.id)) if runs is None else runs
     members = placement_state.view.resources_of.get(group.id, {})
     own = instance_node(group.id)
-    return Demands(
+    return Requirements(
         frozenset({own}) & (allowed_nodes(members) or {own}) if own else allowed_nodes(members),
         group.needs_labels,
         units_of(members.values()),
         types_to_check(placement_state.view, members.values()),
-        runs and enforced_apart(placement_state, group),
+        runs and enforces_anti_affinity(placement_state, group),
         runs and bool(group.anti_affinity_class_names),
         any(spec.is_replicated for spec in members.values()),
         runs and reads_replicas(placement_state.view, group),
-        companions(placement_state, group) if runs and group.affinity_enforced else frozenset(),
+        affinity_nodes(placement_state, group) if runs and group.affinity_enforced else frozenset(),
         serving_nodes(placement_state.view, group) if runs and group.needs_copy_of else None,
         runs and room and bool(group.demand),
     )
 
 
-def rule_against(placement_state: PlacementState, group: GroupSpec, node: int, requirements: Demands) -> Reason | None:
+def violated_constraint(
+    placement_state: PlacementState, group: GroupSpec, node: int, requirements: Requirements
+) -> Reason | None:
     """Return the first constraint by which an available node cannot own this group; None if it can."""
     if requirements.allowed is not None and node not in requirements.allowed:
-        return not_an_owner(placement_state, group, node) or Reason(code="copy_stays", node=node)
+        return possible_owner_violation(placement_state, group, node) or Reason(code="copy_stays", node=node)
     if requirements.labels and (found := missing_label(placement_state.view, requirements.labels, node)) is not None:
         return found
     if requirements.units and (found := missing_unit(placement_state.view, node, requirements.units)) is not None:
@@ -235,25 +243,25 @@ def rule_against(placement_state: PlacementState, group: GroupSpec, node: int, r
         return found
     if requirements.serving is not None and node not in requirements.serving:
         return instance_obstacle(placement_state.view, group, node)
-    if requirements.apart and (found := apart_conflict(placement_state, group, node)) is not None:
+    if requirements.apart and (found := anti_affinity_conflict(placement_state, group, node)) is not None:
         return found
-    if requirements.keeps_out and (found := strict_conflict(placement_state, group, node)) is not None:
+    if requirements.keeps_out and (found := enforced_anti_affinity_conflict(placement_state, group, node)) is not None:
         return found
     if requirements.wanted and node not in requirements.wanted:
         return Reason(code="companions_elsewhere", node=node, subject=", ".join(group.affinity_class_names))
     return capacity_violation(placement_state, group, node) if requirements.room else None
 
 
-def able_nodes(
-    placement_state: PlacementState, group: GroupSpec, requirements: Demands, without: frozenset[int] = frozenset()
+def eligible_nodes(
+    placement_state: PlacementState, group: GroupSpec, requirements: Requirements, without: frozenset[int] = frozenset()
 ) -> tuple[list[int], list[Reason]]:
     """Return the nodes that may own the group now, sorted by number, and the reasons against the other nodes."""
     against = list(placement_state.barred.values())
-    if requirements.none and not without:
-        return list(placement_state.able), against
+    if requirements.is_unconstrained and not without:
+        return list(placement_state.available), against
     able: list[int] = []
-    for node in placement_state.able:
-        found = rule_against(placement_state, group, node, requirements)
+    for node in placement_state.available:
+        found = violated_constraint(placement_state, group, node, requirements)
         if found is None and node in without:
             found = Reason(code="excluded_this_round", node=node)
         if found is None:

@@ -10,34 +10,34 @@ them left, the new group could not run there, and groups would have to be preemp
 
 from __future__ import annotations
 
-from quorate.core.placement.choose import place
-from quorate.core.placement.filters import companions
+from quorate.core.placement.choose import rank_nodes
+from quorate.core.placement.filters import affinity_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.model.base import LocalValue
 from quorate.model.resources.workload import GroupSpec
 
 
-class Room(LocalValue):
+class Preemption(LocalValue):
     """The node on which a group will fit, and the groups that must still be preempted there."""
 
     node: int
     preempted_groups: tuple[str, ...]
 
 
-def room_for(placement_state: PlacementState, group: GroupSpec) -> Room | None:
+def plan_preemption(placement_state: PlacementState, group: GroupSpec) -> Preemption | None:
     """Return the node on which groups can be preempted for `group`; None if there is none.
 
     If a preemption is already in progress on a node, no further group goes on hold.
     """
     if not may_preempt(placement_state, group):
         return None
-    found: Room | None = None
-    for candidate in place(placement_state, group, "place", room=False).candidates:
+    found: Preemption | None = None
+    for candidate in rank_nodes(placement_state, group, "place", room=False).candidates:
         groups_to_stop = groups_to_preempt(placement_state, group, candidate.node)
         if groups_to_stop is not None and not groups_to_stop:
-            return Room(candidate.node, ())
+            return Preemption(candidate.node, ())
         if groups_to_stop is not None and found is None:
-            found = Room(candidate.node, groups_to_stop)
+            found = Preemption(candidate.node, groups_to_stop)
     return found
 
 
@@ -56,7 +56,7 @@ def groups_to_preempt(placement_state: PlacementState, group: GroupSpec, node: i
     mates = 0
     groups_to_stop: list[str] = []
     lower: list[tuple[int, str]] = []
-    for other in placement_state.occupancy.on(node):
+    for other in placement_state.occupancy.groups_on(node):
         spec, known = view.groups[other].record, view.assignments.get(other)
         if known is None or other == group.id:
             continue
@@ -66,9 +66,9 @@ def groups_to_preempt(placement_state: PlacementState, group: GroupSpec, node: i
             mates += 1
         elif known.record.phase == "run" and spec.priority < min(group.priority, never):
             lower.append((spec.priority, other))
-    if needed and not mates and node in companions(placement_state, group):
+    if needed and not mates and node in affinity_nodes(placement_state, group):
         return None  # the groups with which this group must be colocated are about to leave the node
-    for other in placement_state.occupancy.leaving(node):
+    for other in placement_state.occupancy.groups_leaving(node):
         demand = view.groups[other].record.demand if other != group.id else {}
         missing = {name: amount - demand.get(name, 0) for name, amount in missing.items()}
     for _, other in sorted(lower):

@@ -13,20 +13,20 @@ from functools import partial
 from typing import Literal
 
 from quorate.core.checks import check_obstacle, check_rank, check_report
-from quorate.core.occupancy import APART, SPREAD
-from quorate.core.placement.filters import apart_conflict, companions, enforced_apart
+from quorate.core.occupancy import ANTI_AFFINITY, SPREAD
+from quorate.core.placement.filters import affinity_nodes, anti_affinity_conflict, enforces_anti_affinity
 from quorate.core.placement.readers import has_primary, reads_replicas
 from quorate.core.placement.replicas import is_stalled
 from quorate.core.placement.state import PlacementState
 from quorate.model.base import LocalValue
 from quorate.model.resources.workload import GroupSpec, Reason
 
-Mode = Literal["place", "failover", "move", "failback"]
+PlacementMode = Literal["place", "failover", "move", "failback"]
 _ReasonMaker = Callable[[int, int], Reason]
 """A function that builds a reason from a node and its score under a rule."""
 
 
-class Rule(LocalValue):
+class RankingRule(LocalValue):
     """One ranking rule: a score for each node, and a function that gives the reason for a score.
 
     `numbers` has the same order as the nodes.
@@ -36,7 +36,7 @@ class Rule(LocalValue):
     make_reason: _ReasonMaker
 
 
-def preferred_order(group: GroupSpec, mode: Mode, owner: int) -> tuple[int, ...]:
+def preferred_order(group: GroupSpec, mode: PlacementMode, owner: int) -> tuple[int, ...]:
     """Return the preferred owners, best first.
 
     In a failover, the list is rotated to begin after the current owner (behaviours 03 §8.2).
@@ -48,59 +48,68 @@ def preferred_order(group: GroupSpec, mode: Mode, owner: int) -> tuple[int, ...]
     return preferred
 
 
-def rules(placement_state: PlacementState, group: GroupSpec, nodes: list[int], mode: Mode, owner: int) -> list[Rule]:
+def ranking_rules(
+    placement_state: PlacementState, group: GroupSpec, nodes: list[int], mode: PlacementMode, owner: int
+) -> list[RankingRule]:
     """Return the rules that sort the nodes for `group`, in the order in which they are compared."""
     found = [
-        Rule([is_stalled(placement_state.view, spec, node) for node in nodes], partial(_stalled, spec.name))
+        RankingRule([is_stalled(placement_state.view, spec, node) for node in nodes], partial(_stalled, spec.name))
         for spec in placement_state.view.resources_of.get(group.id, {}).values()
         if spec.is_replicated
     ]
     if group.needs_checks:
         ranks_by_checks = [check_rank(placement_state.view, group, node) for node in nodes]
-        found.append(Rule(ranks_by_checks, partial(_checks, placement_state, group, min(ranks_by_checks, default=0))))
-    if group.anti_affinity_class_names and not enforced_apart(placement_state, group):
         found.append(
-            Rule(
-                [apart_conflict(placement_state, group, node) is not None for node in nodes],
+            RankingRule(ranks_by_checks, partial(_checks, placement_state, group, min(ranks_by_checks, default=0)))
+        )
+    if group.anti_affinity_class_names and not enforces_anti_affinity(placement_state, group):
+        found.append(
+            RankingRule(
+                [anti_affinity_conflict(placement_state, group, node) is not None for node in nodes],
                 partial(_apart, placement_state, group),
             )
         )
-    if group.affinity_class_names and (wanted := companions(placement_state, group)):
-        found.append(Rule([node not in wanted for node in nodes], partial(_together, group)))
+    if group.affinity_class_names and (wanted := affinity_nodes(placement_state, group)):
+        found.append(RankingRule([node not in wanted for node in nodes], partial(_together, group)))
     if reads_replicas(placement_state.view, group):
-        found.append(Rule([has_primary(placement_state.view, group, node) for node in nodes], partial(_reads, group)))
+        found.append(
+            RankingRule([has_primary(placement_state.view, group, node) for node in nodes], partial(_reads, group))
+        )
     if group.preferred_owners:
         order = preferred_order(group, mode, owner)
         ranks = {node: rank for rank, node in enumerate(order)}
-        found.append(Rule([ranks.get(node, len(order)) for node in nodes], partial(_preferred, group)))
+        found.append(RankingRule([ranks.get(node, len(order)) for node in nodes], partial(_preferred, group)))
     site = preferred_site(placement_state, group, owner)
     if site is not None:
-        found.append(Rule([placement_state.sites.get(node, "") != site for node in nodes], partial(_site, site)))
+        found.append(RankingRule([placement_state.sites.get(node, "") != site for node in nodes], partial(_site, site)))
     if group.sticky and owner in nodes:
-        found.append(Rule([node != owner for node in nodes], _sticky))
+        found.append(RankingRule([node != owner for node in nodes], _sticky))
     if group.spread_class_names:
         level, names = group.separation_level, group.spread_class_names
         found.append(
-            Rule([placement_state.hosted(group, node, level, SPREAD, names) for node in nodes], partial(_spread, group))
+            RankingRule(
+                [placement_state.count_at_location(group, node, level, SPREAD, names) for node in nodes],
+                partial(_spread, group),
+            )
         )
     found += _far_apart(placement_state, group, nodes)
     if group.demand:
-        found.append(Rule([share_after(placement_state, group, node) for node in nodes], _share))
-    found.append(Rule(groups_without(placement_state, group, nodes), _count))
+        found.append(RankingRule([utilization_after(placement_state, group, node) for node in nodes], _share))
+    found.append(RankingRule(other_group_counts(placement_state, group, nodes), _count))
     if owner == 0:
         known = placement_state.view.assignments.get(group.id)
         here = known.record.owner if known is not None else 0
-        found.append(Rule([placement_state.owned[node] - (node == here) for node in nodes], _owned))
+        found.append(RankingRule([placement_state.owned[node] - (node == here) for node in nodes], _owned))
     return found
 
 
-def _far_apart(placement_state: PlacementState, group: GroupSpec, nodes: list[int]) -> Iterator[Rule]:
+def _far_apart(placement_state: PlacementState, group: GroupSpec, nodes: list[int]) -> Iterator[RankingRule]:
     """Return the rules that keep groups of the same class in different sites if possible, else in different racks."""
-    for kind, names in ((APART, group.anti_affinity_class_names), (SPREAD, group.spread_class_names)):
+    for kind, names in ((ANTI_AFFINITY, group.anti_affinity_class_names), (SPREAD, group.spread_class_names)):
         for domain, places in placement_state.fault_domains.items() if names else ():
-            near = placement_state.nearby(group, kind, names, places)
+            near = placement_state.count_by_location(group, kind, names, places)
             if near:
-                yield Rule([near[places.get(node)] for node in nodes], partial(_nearby, domain))
+                yield RankingRule([near[places.get(node)] for node in nodes], partial(_nearby, domain))
 
 
 def preferred_site(placement_state: PlacementState, group: GroupSpec, owner: int) -> str | None:
@@ -111,10 +120,10 @@ def preferred_site(placement_state: PlacementState, group: GroupSpec, owner: int
     return named.casefold() if named else placement_state.sites.get(owner)
 
 
-def share_after(placement_state: PlacementState, group: GroupSpec, node: int) -> int:
+def utilization_after(placement_state: PlacementState, group: GroupSpec, node: int) -> int:
     """Return the node's utilization with the group, in thousandths of its scarcest kind of capacity."""
     load, capacity = placement_state.occupancy.load(node), placement_state.spec(node).capacity
-    own = placement_state.occupancy.share(group.id)
+    own = placement_state.occupancy.allocation(group.id)
     counted = own is not None and own.node == node
     shares = (
         1000 * (load.used.get(name, 0) + (0 if counted else amount)) // max(capacity.get(name, 0), 1)
@@ -123,9 +132,9 @@ def share_after(placement_state: PlacementState, group: GroupSpec, node: int) ->
     return max(shares, default=0)
 
 
-def groups_without(placement_state: PlacementState, group: GroupSpec, nodes: list[int]) -> list[int]:
+def other_group_counts(placement_state: PlacementState, group: GroupSpec, nodes: list[int]) -> list[int]:
     """Return, for each node, how many other groups should be online there."""
-    own, load = placement_state.occupancy.share(group.id), placement_state.occupancy.load
+    own, load = placement_state.occupancy.allocation(group.id), placement_state.occupancy.load
     here = own.node if own is not None else 0
     return [load(node).groups - (node == here) for node in nodes]
 
@@ -150,7 +159,7 @@ def _owned(node: int, number: int) -> Reason:
 
 def _apart(placement_state: PlacementState, group: GroupSpec, node: int, number: int) -> Reason:
     if number:
-        return apart_conflict(placement_state, group, node) or Reason(code="anti_affinity", node=node)
+        return anti_affinity_conflict(placement_state, group, node) or Reason(code="anti_affinity", node=node)
     return Reason(code="kept_apart", node=node, subject=", ".join(group.anti_affinity_class_names))
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.replication.durability import Policy
+from quorate.core.replication.durability import DurabilityPolicy
 from quorate.model.base import replace
 from quorate.model.resources.replication import Lag, ReplicaStatus, ReplicationRecord
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec
@@ -14,7 +14,7 @@ def possible_nodes(view: ClusterView, spec: ResourceSpec) -> list[int]:
     return [node for node in sorted(view.nodes) if not spec.possible_owners or node in spec.possible_owners]
 
 
-def policy_of(view: ClusterView, spec: ResourceSpec) -> Policy:
+def durability_policy_of(view: ClusterView, spec: ResourceSpec) -> DurabilityPolicy:
     """Return the durability policy that the properties of a resource define."""
 
     def numbers(names: tuple[str, ...]) -> frozenset[int]:
@@ -23,7 +23,7 @@ def policy_of(view: ClusterView, spec: ResourceSpec) -> Policy:
             node for node, known in view.nodes.items() if folded and known.record.name.casefold() in folded
         )
 
-    return Policy(
+    return DurabilityPolicy(
         synchronous=spec.synchronous_standbys,
         required=spec.required_standbys,
         asynchronous=numbers(spec.asynchronous_nodes),
@@ -57,7 +57,7 @@ def has_replica(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
     return may_have_data or node in replica_nodes(view, spec)
 
 
-def report_of_primary(view: ClusterView, spec: ResourceSpec) -> ReplicaStatus | None:
+def primary_status(view: ClusterView, spec: ResourceSpec) -> ReplicaStatus | None:
     """Return the last status of the most recent primary, even if its node is down."""
     known = view.replication.get(spec.id)
     latest = known.record.durability[-1:] if known is not None else ()
@@ -67,7 +67,7 @@ def report_of_primary(view: ClusterView, spec: ResourceSpec) -> ReplicaStatus | 
 
 def lag_of(view: ClusterView, spec: ResourceSpec, node: int) -> Lag | None:
     """Return the replication lag of a node's replica, as the primary last reported it; None if unknown."""
-    primary = report_of_primary(view, spec)
+    primary = primary_status(view, spec)
     return primary.details.lags.get(view.nodes[node].record.name) if primary and node in view.nodes else None
 
 
@@ -85,7 +85,7 @@ def is_stalled(view: ClusterView, spec: ResourceSpec, node: int) -> bool:
     return bool(status.record.details.stall or (status.record.problem and not known.record.relies_on(node)))
 
 
-def replicas_at_work(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
+def healthy_replicas(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
     """Return the nodes that are up with a complete replica that is not stalled, or about to restart or be rebuilt."""
     known, assignment = view.replication.get(spec.id), view.assignments.get(spec.group)
     if known is None or assignment is None:
@@ -101,7 +101,7 @@ def replicas_at_work(view: ClusterView, spec: ResourceSpec) -> frozenset[int]:
     )
 
 
-def primary_runs(view: ClusterView, spec: ResourceSpec) -> bool:
+def is_primary_running(view: ClusterView, spec: ResourceSpec) -> bool:
     """Return True if a replicated resource is online, and its group is not moving."""
     known = view.assignments.get(spec.group)
     if known is None or known.record.phase != "run" or not view.owner_is_up(known.record):
@@ -121,28 +121,30 @@ def replica_obstacle(view: ClusterView, group: str, node: int) -> Reason | None:
     return None
 
 
-def _obstacle(view: ClusterView, spec: ResourceSpec, now: Assignment, node: int) -> Reason | None:
+def _obstacle(view: ClusterView, spec: ResourceSpec, current: Assignment, node: int) -> Reason | None:
     """Return why a node cannot take over from the owner, without the names of the node and the resource."""
     known, status = view.replication.get(spec.id), view.replicas.get(spec.id, {}).get(node)
-    is_barred = node in policy_of(view, spec).never_primary
+    is_barred = node in durability_policy_of(view, spec).never_primary
     if known is None:  # existing data must first be copied from their node
         return Reason(code="never_primary") if is_barred and not (status and status.record.has_data) else None
-    if is_barred and not (now.phase == "choose" and known.record.relies_on(node)):
+    if is_barred and not (current.phase == "choose" and known.record.relies_on(node)):
         return Reason(code="never_primary")
     if not has_replica(view, spec, node):
         return Reason(code="no_replica")
     if status is None or not status.record.complete or node in known.record.incomplete:
         return Reason(code="replica_incomplete")
-    return Reason(code="replica_behind") if _is_behind(view, spec, now, known.record, node) else None
+    return Reason(code="replica_behind") if _is_behind(view, spec, current, known.record, node) else None
 
 
-def _is_behind(view: ClusterView, spec: ResourceSpec, now: Assignment, record: ReplicationRecord, node: int) -> bool:
+def _is_behind(
+    view: ClusterView, spec: ResourceSpec, current: Assignment, record: ReplicationRecord, node: int
+) -> bool:
     """Return True if a complete replica must catch up with the owner before the group can move to it."""
-    latest, is_asynchronous = record.durability[-1:], node in policy_of(view, spec).asynchronous
-    if now.phase != "run" or not view.owner_is_up(now) or not latest or latest[0].primary != now.owner:
+    latest, is_asynchronous = record.durability[-1:], node in durability_policy_of(view, spec).asynchronous
+    if current.phase != "run" or not view.owner_is_up(current) or not latest or latest[0].primary != current.owner:
         return False
-    if not primary_runs(view, spec):  # nobody can catch up with it, and it may never have run
+    if not is_primary_running(view, spec):  # nobody can catch up with it, and it may never have run
         return not (record.relies_on(node) or is_asynchronous)
-    primary = report_of_primary(view, spec)
+    primary = primary_status(view, spec)
     follows = is_asynchronous and primary is not None and node in primary.followers
     return not (follows or node in latest[0].setting.members) or is_far_behind(view, spec, node)

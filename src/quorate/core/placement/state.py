@@ -12,12 +12,12 @@ from functools import cached_property
 from typing import Final
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.occupancy import Load, Occupancy, share_of, share_on
+from quorate.core.occupancy import NodeLoad, Occupancy, allocation_of, allocation_on
 from quorate.model.fault_domains import KINDS, FaultDomainKind
 from quorate.model.nodes import NodeSpec
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, SeparationLevel
 
-EMPTYING_REASONS: Final = frozenset({"node_down", "node_stopping", "node_draining", "node_evicted_soon"})
+EVACUATION_CODES: Final = frozenset({"node_down", "node_stopping", "node_draining", "node_evicted_soon"})
 """The reasons for barring a node that also move all its groups away."""
 _NOWHERE = NodeSpec(node=0, name="")
 
@@ -35,14 +35,14 @@ class PlacementState:
         self.occupancy = Occupancy(view.occupancy)
         self.barred: dict[int, Reason] = {}
         """Nodes that take no groups now, each with the reason."""
-        able = []
+        available = []
         for node in sorted(view.nodes.keys() | view.authority.members.keys()):
             found = node_obstacle(view, node, wall_s)
             if found is None:
-                able.append(node)
+                available.append(node)
             else:
                 self.barred[node] = found
-        self.able = tuple(able)
+        self.available = tuple(available)
 
     def spec(self, node: int) -> NodeSpec:
         """Return the spec of a node."""
@@ -59,7 +59,7 @@ class PlacementState:
         """True if the nodes are in more than one site."""
         return len(set(self.sites.values())) > 1
 
-    def place_of(self, node: int, level: SeparationLevel) -> tuple[object, ...]:
+    def location_of(self, node: int, level: SeparationLevel) -> tuple[object, ...]:
         """Return the location of a node at a separation level: the node itself, its fault domain, or its site."""
         match level:
             case "node":
@@ -85,34 +85,36 @@ class PlacementState:
                 number = len(set(places.values()))
         return found
 
-    def nearby(
+    def count_by_location(
         self, group: GroupSpec, kind: str, names: tuple[str, ...], places: Mapping[int, object]
     ) -> Counter[object]:
         """Return how many other groups with one of the classes in `names` count at each location."""
-        own, found = self.occupancy.share(group.id), Counter[object]()
+        own, found = self.occupancy.allocation(group.id), Counter[object]()
         for name in names:
             entry = (kind, name.casefold())
             for node, load in self.occupancy.nodes():
                 if node in places and (count := load.classes.get(entry, 0)):
-                    found[places[node]] += count - (own is not None and own.on(node) and entry in own.classes)
+                    found[places[node]] += count - (own is not None and own.is_on(node) and entry in own.classes)
         return found
 
-    def hosted(self, group: GroupSpec, node: int, level: SeparationLevel, kind: str, names: tuple[str, ...]) -> int:
+    def count_at_location(
+        self, group: GroupSpec, node: int, level: SeparationLevel, kind: str, names: tuple[str, ...]
+    ) -> int:
         """Return how many other groups with one of the classes in `names` count at the location of `node`."""
-        own = self.occupancy.share(group.id)
+        own = self.occupancy.allocation(group.id)
         count = 0
         for other, load in self._in_place_of(node, level):
             for name in names:
                 entry = (kind, name.casefold())
-                count += load.classes.get(entry, 0) - (own is not None and own.on(other) and entry in own.classes)
+                count += load.classes.get(entry, 0) - (own is not None and own.is_on(other) and entry in own.classes)
         return count
 
-    def _in_place_of(self, node: int, level: SeparationLevel) -> Iterable[tuple[int, Load]]:
+    def _in_place_of(self, node: int, level: SeparationLevel) -> Iterable[tuple[int, NodeLoad]]:
         """Return the nodes at the same location as `node`, with their loads."""
         if level == "node":
             return ((node, self.occupancy.load(node)),)
-        place = self.place_of(node, level)
-        return ((at, load) for at, load in self.occupancy.nodes() if at == node or self.place_of(at, level) == place)
+        place = self.location_of(node, level)
+        return ((at, load) for at, load in self.occupancy.nodes() if at == node or self.location_of(at, level) == place)
 
     @cached_property
     def _leaving(self) -> Counter[int]:
@@ -135,7 +137,7 @@ class PlacementState:
         return bool(limit) and self._leaving[node] >= limit
 
     @cached_property
-    def returning(self) -> set[int]:
+    def failback_targets(self) -> set[int]:
         """Nodes to which a group is failing back. Only one failback at a time goes to a node (behaviours 03 §9)."""
         known = self.view.assignments.values()
         return {e.record.to for e in known if e.record.is_moving and e.record.cause == "failback"}
@@ -145,7 +147,7 @@ class PlacementState:
         """For each node: how many groups it owns, whether they are online or not."""
         return Counter(entry.record.owner for entry in self.view.assignments.values())
 
-    def decided(self, group: GroupSpec, made: Assignment) -> None:
+    def apply_assignment(self, group: GroupSpec, made: Assignment) -> None:
         """Count the group, or its instance, as it will be after the assignment `made` has taken effect."""
         view = self.view
         if "owned" in self.__dict__:
@@ -153,15 +155,15 @@ class PlacementState:
             self.owned[made.owner] += 1
             if previous is not None:
                 self.owned[previous.record.owner] -= 1
-        self.occupancy.put(made.group, share_of(group, view.intent(group.id), made, None))
+        self.occupancy.put(made.group, allocation_of(group, view.intent(group.id), made, None))
         if made.is_moving:
             self._leaving[made.owner] += 1
             if made.cause == "failback":
-                self.returning.add(made.to)
+                self.failback_targets.add(made.to)
 
-    def reserve_room(self, group: GroupSpec, node: int) -> None:
+    def reserve_capacity(self, group: GroupSpec, node: int) -> None:
         """Reserve capacity for the group on `node`, where other groups are preempted for it."""
-        self.occupancy.put(group.id, share_on(group, node))
+        self.occupancy.put(group.id, allocation_on(group, node))
 
 
 def node_obstacle(view: ClusterView, node: int, wall_s: float) -> Reason | None:

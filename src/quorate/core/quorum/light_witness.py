@@ -67,7 +67,7 @@ class ReplaceRecord(LocalValue):
     holder: int
 
 
-class GoOnAlone(LocalValue):
+class ContinueAlone(LocalValue):
     """Next step: form a majority with a temporary member, and remove the other node's member."""
 
 
@@ -80,16 +80,16 @@ class Blocked(LocalValue):
     why: str
 
 
-LightWitnessStep = ReplaceRecord | GoOnAlone | Blocked
+LightWitnessStep = ReplaceRecord | ContinueAlone | Blocked
 
 
-def may_remove_other_vote(now: WitnessInputs) -> bool:
+def may_remove_other_vote(inputs: WitnessInputs) -> bool:
     """Return True if this node may remove the other node's vote.
 
     The record must name this node, and no earlier write of this node may still change the record.
     """
-    named = now.record is not None and now.record.holder == now.node
-    return now.leads and named and not now.doubt and now.voters == "both"
+    named = inputs.record is not None and inputs.record.holder == inputs.node
+    return inputs.leads and named and not inputs.doubt and inputs.voters == "both"
 
 
 class WaitingTimes(LocalValue):
@@ -101,54 +101,62 @@ class WaitingTimes(LocalValue):
 
 
 def light_witness_step(
-    now: WitnessInputs, waiting_times: WaitingTimes, won: LightRecord | None
+    inputs: WitnessInputs, waiting_times: WaitingTimes, won: LightRecord | None
 ) -> LightWitnessStep | None:
     """Return what this node must do about the light witness now; None if nothing.
 
     `won` is the record with which this node may continue alone, once the witness has *confirmed* that it was written.
     `won` is None as soon as this node sends another write.
     """
-    if not now.reached:
-        return Blocked("the light witness does not respond") if not now.leads else None
-    if now.record is None and now.seen:
+    if not inputs.reached:
+        return Blocked("the light witness does not respond") if not inputs.leads else None
+    if inputs.record is None and inputs.seen:
         # What the lost record said, and which node relies on it, is unknown. Only an operator may open a new record,
         # after both nodes have stopped using the light witness.
         return Blocked(RECORD_LOST)
-    if now.record is not None and now.record.generation < now.seen:
+    if inputs.record is not None and inputs.record.generation < inputs.seen:
         return Blocked(RECORD_OLDER)
-    return _with_store(now) if now.leads else _without_store(now, waiting_times, won)
+    return _with_store(inputs) if inputs.leads else _without_store(inputs, waiting_times, won)
 
 
-def _with_store(now: WitnessInputs) -> LightWitnessStep | None:
+def _with_store(inputs: WitnessInputs) -> LightWitnessStep | None:
     """Return what to do about the record while the store responds. The record must then name the nodes that vote."""
-    record = now.record
-    whole = now.voters == "both" and now.applied and now.confirmed
+    record = inputs.record
+    whole = inputs.voters == "both" and inputs.applied and inputs.confirmed
     if record is None or record.holder == CLOSED:
-        opens = now.wanted != CLOSED and (now.voters == "alone" or (whole and now.coordinates))
-        return ReplaceRecord(now.node) if opens else None
-    if record.holder == now.wanted:
+        opens = inputs.wanted != CLOSED and (inputs.voters == "alone" or (whole and inputs.coordinates))
+        return ReplaceRecord(inputs.node) if opens else None
+    if record.holder == inputs.wanted:
         # Replace the record before a vote is removed, so that an earlier *both* of this node fails if it is applied
         # late.
-        return ReplaceRecord(now.node) if now.wanted == now.node and now.doubt and now.voters == "both" else None
-    if record.holder == BOTH:
-        return ReplaceRecord(now.wanted) if now.coordinates or now.wanted == now.node else None
-    if record.holder != now.node:
-        return None  # only the node that the record names knows which changes it has made alone
-    return ReplaceRecord(now.wanted) if whole or now.wanted == CLOSED else None
-
-
-def _without_store(now: WitnessInputs, waiting_times: WaitingTimes, won: LightRecord | None) -> LightWitnessStep | None:
-    record = now.record
-    if now.voters != "both":
         return (
-            None if now.voters == "alone" else Blocked("this node's etcd member has no vote, so changes may be missing")
+            ReplaceRecord(inputs.node)
+            if inputs.wanted == inputs.node and inputs.doubt and inputs.voters == "both"
+            else None
+        )
+    if record.holder == BOTH:
+        return ReplaceRecord(inputs.wanted) if inputs.coordinates or inputs.wanted == inputs.node else None
+    if record.holder != inputs.node:
+        return None  # only the node that the record names knows which changes it has made alone
+    return ReplaceRecord(inputs.wanted) if whole or inputs.wanted == CLOSED else None
+
+
+def _without_store(
+    inputs: WitnessInputs, waiting_times: WaitingTimes, won: LightRecord | None
+) -> LightWitnessStep | None:
+    record = inputs.record
+    if inputs.voters != "both":
+        return (
+            None
+            if inputs.voters == "alone"
+            else Blocked("this node's etcd member has no vote, so changes may be missing")
         )
     if record is None:
         return Blocked("the light witness has no record of this cluster")
-    if record.holder not in {BOTH, now.node}:
+    if record.holder not in {BOTH, inputs.node}:
         return Blocked(f"node {record.holder} may have changes that are missing on this node")
-    if now.silent_s < waiting_times.suspicion_s + (0.0 if now.head_start else waiting_times.behind_s):
+    if inputs.silent_s < waiting_times.suspicion_s + (0.0 if inputs.head_start else waiting_times.behind_s):
         return Blocked("the other node may still be active")
     if won is not None and won == record:
-        return GoOnAlone()
-    return ReplaceRecord(now.node)
+        return ContinueAlone()
+    return ReplaceRecord(inputs.node)

@@ -45,7 +45,7 @@ def all_stopped_using_witness(view: ClusterView) -> bool:
     return bool(statuses) and all(status is not None and status.stopped_using_witness for status in statuses)
 
 
-def may_go_on_alone(view: ClusterView, node: int) -> bool:
+def may_continue_alone(view: ClusterView, node: int) -> bool:
     """Return True if `node` reports that it reaches the light witness, and that the record lets it continue alone."""
     status = view.quorum_status(node)
     known = view.nodes.get(node)
@@ -66,7 +66,7 @@ def record_holder(view: ClusterView) -> int:
     )
 
 
-def record_settled(view: ClusterView) -> bool:
+def is_record_settled(view: ClusterView) -> bool:
     """Return True if every voter that is up has read the light witness's record and it says what it should say.
 
     With another quorum model, the result is True after the light witness was removed from the configuration.

@@ -62,13 +62,13 @@ class DifferentData(LocalValue):
 StartDecision = Literal["start"] | OlderLog | LogAhead | StartLater
 
 
-def is_older(own: MemberLog | None, heard: Iterable[Heard]) -> OlderLog | None:
+def detect_rollback(own: MemberLog | None, heard: Iterable[Heard]) -> OlderLog | None:
     """Return which nodes have seen more of this member's log than its disk holds; None if no node has."""
     seen_by = {one.peer.node for one in heard if one.seen_log is not None and own and own.is_older_than(one.seen_log)}
     return OlderLog(tuple(sorted(seen_by))) if seen_by else None
 
 
-def lacks_own_entries(own: MemberLog, remembered_log: MemberLog | None, node: int) -> OlderLog | None:
+def detect_local_rollback(own: MemberLog, remembered_log: MemberLog | None, node: int) -> OlderLog | None:
     """Return `OlderLog` if the member's disk lacks entries of which this node itself knows; otherwise None.
 
     In that case only the etcd data directory was rolled back, not the rest of the node's state. Without this check, the
@@ -78,24 +78,24 @@ def lacks_own_entries(own: MemberLog, remembered_log: MemberLog | None, node: in
     return OlderLog((node,)) if remembered_log is not None and own.is_older_than(remembered_log) else None
 
 
-def has_to_stop(own: MemberLog | None, heard: Collection[Heard], voters: int, *, led: bool) -> OlderLog | None:
+def reason_to_stop(own: MemberLog | None, heard: Collection[Heard], voters: int, *, led: bool) -> OlderLog | None:
     """Return which nodes have seen more of the running member's log, if the member must stop because of them.
 
     `voters` is the number of all voters. If a working majority (`led`) needs this member, it is too late: the majority
     has already written more. Stopping the member would take the store down, and bring no lost change back.
     """
-    older = is_older(own, heard)
+    older = detect_rollback(own, heard)
     if older is None or not led:
         return older
-    return older if works_without(heard, voters) else None
+    return older if has_majority_without_member(heard, voters) else None
 
 
-def works_without(heard: Iterable[Heard], voters: int) -> bool:
+def has_majority_without_member(heard: Iterable[Heard], voters: int) -> bool:
     """Return True if the nodes' members prove that a majority of all voters works without this node's member."""
     return 2 * sum(one.log_led for one in heard if not one.silent) > voters
 
 
-def works_while_stopped(heard: Iterable[Heard], voters: int) -> bool:
+def seems_quorate_while_stopped(heard: Iterable[Heard], voters: int) -> bool:
     """Return True if a majority of all voters seems to work while this node's member is stopped.
 
     One member with a leader is enough: its majority cannot need a stopped member. This can be wrong for a moment after
@@ -104,7 +104,7 @@ def works_while_stopped(heard: Iterable[Heard], voters: int) -> bool:
     return voters > 2 and any(one.log_led and not one.silent for one in heard)
 
 
-def may_start(
+def decide_start(
     own: MemberLog | None,
     heard: Iterable[Heard],
     seen: Mapping[int, MemberLog],
@@ -120,7 +120,7 @@ def may_start(
     of all nodes none is up, so each node may be the only one that saw the newest log.
     """
     responses = [one for one in heard if not one.silent]
-    older = is_older(own, responses)
+    older = detect_rollback(own, responses)
     if older is not None:
         return older
     refused_by = tuple(sorted(one.peer.node for one in responses if one.refuses))

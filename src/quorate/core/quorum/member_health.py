@@ -1,6 +1,6 @@
 """Decide whether a node's etcd member is healthy, and how fast its disk is (decision 0077).
 
-A member has failed if it has not responded for `SILENT_S`, which is longer than a start takes. A disk counts as slow if
+A member has failed if it has not responded for `UNRESPONSIVE_AFTER_S`, which is longer than a start takes. A disk counts as slow if
 the mean fsync time, from etcd's own metrics, is too long between two checks twice in a row. So one slow moment does not
 count. The data of the members are compared at the same revision, at which they must be equal. If they differ, one
 member is corrupt.
@@ -13,7 +13,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
 
-SILENT_S: Final = 8.0
+UNRESPONSIVE_AFTER_S: Final = 8.0
 SLOW_MS: Final = 100
 """If an fsync takes longer than this, every change is slow and elections become likely."""
 STEP_MS: Final = 50
@@ -27,11 +27,11 @@ _CAUSE: Final = re.compile(
     r"invalid database|panic:|fatal|unexpected fault|file size too small|failed to (?:open|recover|read)|\bEOF\b",
     re.IGNORECASE,
 )
-_DAMAGE: Final = re.compile(
+_CORRUPTION: Final = re.compile(
     r'^panic: |^unexpected fault address|"level":"panic"|'
     r'"level":"fatal".*(?:corrupt|checksum|crc mismatch|invalid database|too small|\bEOF\b|\bwal: |\bsnap: )'
 )
-_NO_DAMAGE: Final = re.compile(
+_NOT_CORRUPTION: Final = re.compile(
     r"no space left|quota exceeded|read-only file system|input/output error|permission denied|too many open files|"
     r"out of memory|cannot allocate|downgrade"
 )
@@ -50,20 +50,20 @@ class MemberHealth:
         self.slow_ms = 0
         """Mean write time of a slow disk in milliseconds; 0 if the disk is fast enough or its speed is not known."""
 
-    def looked(self, now: float, *, responded: bool) -> None:
+    def record_check(self, now: float, *, responded: bool) -> None:
         """Record that this node checked the member, and whether it responded."""
         if responded or self._served_at is None:
             self._served_at = now
 
-    def forget(self) -> None:
+    def reset(self) -> None:
         """Discard all results, because there is no member to check."""
         self._served_at, self._writes, self._slow_windows, self.slow_ms = None, None, 0, 0
 
-    def fails(self, now: float) -> bool:
-        """Return True if the member has not responded to any check for `SILENT_S` seconds."""
-        return self._served_at is not None and now - self._served_at >= SILENT_S
+    def has_failed(self, now: float) -> bool:
+        """Return True if the member has not responded to any check for `UNRESPONSIVE_AFTER_S` seconds."""
+        return self._served_at is not None and now - self._served_at >= UNRESPONSIVE_AFTER_S
 
-    def measured(self, total_s: float, writes: int) -> None:
+    def record_fsyncs(self, total_s: float, writes: int) -> None:
         """Record the member's number of fsyncs since its start, and their total duration."""
         before = self._writes
         if before is not None and total_s >= before[0] and 0 <= writes - before[1] < MIN_WRITES:
@@ -96,18 +96,18 @@ def compare_data(own: str, others: Mapping[str, str], voters: int) -> tuple[bool
     return False, f"its data differ from the data of {', '.join(differing)}, and no majority has the same data"
 
 
-def line_with_cause(lines: Iterable[str]) -> str:
+def find_failure_cause(lines: Iterable[str]) -> str:
     """Return the newest line of etcd's log that names the cause of a failure; an empty string if no line does."""
     kept = [line.strip() for line in lines if line.strip()]
     found = next((line for line in reversed(kept) if _CAUSE.search(line)), "")
     return _log_message(found)[:_DETAIL_LIMIT]
 
 
-def damage_in(lines: Sequence[str]) -> str:
+def find_corruption(lines: Sequence[str]) -> str:
     """Return the log line with which etcd exited because of corrupt files; empty if a rebuild would not help."""
-    if any(map(_NO_DAMAGE.search, lines)):
+    if any(map(_NOT_CORRUPTION.search, lines)):
         return ""
-    return _log_message(next(filter(_DAMAGE.search, lines), ""))[:_DETAIL_LIMIT]
+    return _log_message(next(filter(_CORRUPTION.search, lines), ""))[:_DETAIL_LIMIT]
 
 
 def port_in_use_message(port: int, program: str) -> str:
@@ -127,7 +127,7 @@ def _log_message(line: str) -> str:
     return ": ".join(parts) or line
 
 
-def durations(metrics: str) -> tuple[float, int] | None:
+def parse_fsync_metrics(metrics: str) -> tuple[float, int] | None:
     """Parse the total duration and the number of WAL fsyncs from etcd's metrics; None if they are missing."""
     found: dict[str, float] = {}
     for line in metrics.splitlines():

@@ -15,7 +15,7 @@ from quorate.model.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.member_log import MemberLog
 
-OTHER_MACHINE_S: Final = 60.0
+DUPLICATE_DETECTION_S: Final = 60.0
 """If a node's previous machine still runs, other nodes notice it within this many seconds."""
 
 
@@ -33,7 +33,7 @@ def rebuild_obstacle(view: ClusterView, node: int, incarnation: str, wall_s: flo
         return "two machines use the identity of this node"
     if status is None or status.record.incarnation != incarnation:
         return "this node has not reported its network interfaces yet"
-    if 0.0 <= wall_s - status.record.other_machine_at_s < OTHER_MACHINE_S:
+    if 0.0 <= wall_s - status.record.other_machine_at_s < DUPLICATE_DETECTION_S:
         return "another machine used the identity of this node a minute ago"
     return ""
 
@@ -46,7 +46,7 @@ def only_other_voter(node: int, nodes: Collection[NodeSpec], quorum: QuorumSpec)
     return next(spec for spec in voters.values() if spec.node != node)
 
 
-def can_refill(other: Heard, seen: MemberLog | None) -> bool:
+def can_resync_member(other: Heard, seen: MemberLog | None) -> bool:
     """Return True if the only other voter can send all data to an empty member. `seen` is its newest known log.
 
     A member that is still leader remembers the previous log of the empty member, and would make it exit.

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.quorum.light_witness_view import light_witness_problem, may_go_on_alone
-from quorate.core.quorum.votes import further_losses, has_majority, majority_of
+from quorate.core.quorum.light_witness_view import light_witness_problem, may_continue_alone
+from quorate.core.quorum.votes import failure_tolerance, has_majority, majority_of
 from quorate.core.reasons import node_name, node_title
 from quorate.model.base import LocalValue
 from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER
@@ -82,7 +82,7 @@ def storage_problem(view: ClusterView) -> str:
     return ""
 
 
-def still_lost(view: ClusterView) -> frozenset[int] | None:
+def forced_out_voters(view: ClusterView) -> frozenset[int] | None:
     """Return the voters that *force quorum* declared lost and that can still return; None if quorum was not forced.
 
     An evicted node never returns. A quorum resource that is no longer configured never returns, either.
@@ -93,7 +93,7 @@ def still_lost(view: ClusterView) -> frozenset[int] | None:
     return frozenset(v for v in lost if v in view.nodes or (v == QUORUM_VOTER and view.quorum_spec.kind))
 
 
-class QuorumStatus(LocalValue):
+class QuorumSummary(LocalValue):
     """Says which voters the cluster has, which of them are up, and how many it needs."""
 
     voters: frozenset[int]
@@ -103,20 +103,20 @@ class QuorumStatus(LocalValue):
     """How many more voters may be lost, whichever they are; negative if the cluster has no majority now."""
 
 
-def quorum_status(view: ClusterView) -> QuorumStatus:
+def quorum_summary(view: ClusterView) -> QuorumSummary:
     """Return the voters, the voters that are up, and how many more voters may be lost."""
     voters = view.authority.voters
     up = view.voters_up()
-    return QuorumStatus(voters, up, majority_of(len(voters)), further_losses_after(view, frozenset()))
+    return QuorumSummary(voters, up, majority_of(len(voters)), failure_tolerance_after(view, frozenset()))
 
 
-def further_losses_after(view: ClusterView, lost: frozenset[int]) -> int:
+def failure_tolerance_after(view: ClusterView, lost: frozenset[int]) -> int:
     """Return how many more voters may be lost after the loss of `lost`; negative if quorum would be lost.
 
     A light witness has no vote, but lets one of two voters continue alone, as long as the witness itself is not lost.
     """
     left = voters_left_after(view, lost)
-    further = further_losses(view.authority.voters, left)
+    further = failure_tolerance(view.authority.voters, left)
     lets = view.quorum_spec.model == "light_witness" and QUORUM_VOTER not in lost
     if further == 0 and lets and all(keeps_quorum_without(view, lost | {voter}) for voter in left):
         further = min(1, len(left) - 1)
@@ -144,12 +144,12 @@ def renews_without_store(view: ClusterView, up: Collection[int]) -> bool:
 
     `up` must be all nodes that are recorded as up, because the coordinator needs the acknowledgements of all of them.
     """
-    return len(up) > 1 and view.authority.shuts_store_out(up)
+    return len(up) > 1 and view.authority.is_needed_for_quorum(up)
 
 
 def keeps_quorum_without(view: ClusterView, lost: Iterable[int]) -> bool:
     """Return True if a majority would be left after the loss, or one voter that may continue alone (QU-15)."""
     left = voters_left_after(view, lost)
     return has_majority(view.authority.voters, left) or (
-        len(left) == 1 and len(view.authority.voters) == 2 and may_go_on_alone(view, next(iter(left)))
+        len(left) == 1 and len(view.authority.voters) == 2 and may_continue_alone(view, next(iter(left)))
     )

@@ -14,7 +14,7 @@ from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.quorum.member_log import MemberLog
 
 
-class Forcing(LocalValue):
+class ForceQuorumPlan(LocalValue):
     """On which node an administrator should force quorum, and with which arguments."""
 
     node: int
@@ -34,7 +34,7 @@ def working_members(epoch: int, heard: Collection[Heard]) -> frozenset[int]:
     )
 
 
-def way_to_force(
+def plan_force_quorum(
     node: int,
     log: MemberLog | None,
     heard: Collection[Heard],
@@ -43,7 +43,7 @@ def way_to_force(
     voters: frozenset[int],
     is_blocked: bool = False,
     has_data: bool = True,
-) -> Forcing | None:
+) -> ForceQuorumPlan | None:
     """Return how to force quorum with the newest data that are left; None if quorum should not be forced.
 
     `log` is that of this node's etcd member, and `is_blocked` is True if this member cannot start. `has_data` is False
@@ -61,4 +61,4 @@ def way_to_force(
         return None
     newest = max(entries, key=entries.__getitem__, default=node)
     # Another node may know other voters than this one.
-    return Forcing(newest, absent, (voters | (absent if newest == node else frozenset(nodes))) - {newest})
+    return ForceQuorumPlan(newest, absent, (voters | (absent if newest == node else frozenset(nodes))) - {newest})

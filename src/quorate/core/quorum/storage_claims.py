@@ -35,7 +35,7 @@ HEARTBEATS_PER_READ: Final = 5
 """A node that does not want to control the quorum storage reads the claim only once in this number of heartbeat
 intervals."""
 
-FAILED_STARTS: Final = 5
+MAX_FAILED_STARTS: Final = 5
 """After this many early exits of the storage's member, the node gives up control, so that another node can try."""
 
 
@@ -52,7 +52,7 @@ class TakeControl(LocalValue):
     still: Hashable | None
 
 
-class Renew(LocalValue):
+class RenewClaim(LocalValue):
     """Action: renew this node's claim by increasing its counter."""
 
 
@@ -76,7 +76,7 @@ class ReleaseControl(LocalValue):
     reason: str
 
 
-ControlAction = ReadClaim | TakeControl | Renew | StartMember | StopMember | ReleaseControl
+ControlAction = ReadClaim | TakeControl | RenewClaim | StartMember | StopMember | ReleaseControl
 
 
 class ClaimStatus(LocalValue):
@@ -107,15 +107,15 @@ class StorageControl:
         self.lock_ends_with_holder = lock_ends_with_holder
         self.mode: ControlMode = "stay"
         self.has_control = False
-        self.runs = False
+        self.member_running = False
         """True if this node runs the etcd member on the quorum storage."""
         self.can_run = True
         """True if the member can be started, because its directory on the storage exists or may be created."""
         self._claim_status: ClaimStatus | None = None
         self._tried = False
         """True if this node has already tried to claim the storage since it last read the claim."""
-        self._still_since = 0.0
-        self._look_at = 0.0
+        self._unchanged_since = 0.0
+        self._next_read_at = 0.0
         self._claimed_at = 0.0
         self._renewed_at = 0.0
         self._lease_seen = False
@@ -127,45 +127,45 @@ class StorageControl:
 
     # ---------------------------------------------------------------- events
 
-    def claim_read(self, claim_status: ClaimStatus | None, now: float) -> None:
+    def on_claim_read(self, claim_status: ClaimStatus | None, now: float) -> None:
         """Record what was read from the quorum storage; None if the storage does not respond."""
         if claim_status is None or self._claim_status is None or claim_status.claim != self._claim_status.claim:
-            self._still_since = now
+            self._unchanged_since = now
         self._claim_status, self._tried = claim_status, False
-        self._look_at = now + self.timings.heartbeat_s * (1 if self.mode == "hold" else HEARTBEATS_PER_READ)
+        self._next_read_at = now + self.timings.heartbeat_s * (1 if self.mode == "hold" else HEARTBEATS_PER_READ)
 
-    def claimed(self, sent_at: float, now: float) -> None:
+    def on_claimed(self, sent_at: float, now: float) -> None:
         """Record that this node controls the quorum storage, by a claim that was sent at `sent_at`."""
         self.has_control, self._claimed_at, self._renewed_at = True, now, sent_at
         self._lease_seen, self._failed_starts, self._start_at = False, 0, now
 
-    def refused(self, now: float) -> None:
+    def on_claim_refused(self, now: float) -> None:
         """Record that this node could not claim the quorum storage."""
-        self._look_at = now + self.timings.heartbeat_s
+        self._next_read_at = now + self.timings.heartbeat_s
 
-    def renewed(self, sent_at: float) -> None:
+    def on_renewed(self, sent_at: float) -> None:
         """Record that this node's claim was renewed by a write that was sent at `sent_at`."""
         self._renewed_at = max(self._renewed_at, sent_at)
 
-    def lost(self) -> None:
+    def on_claim_lost(self) -> None:
         """Record that the quorum storage failed, or that another node controls it."""
         self._renewed_at = -1e9
 
-    def started(self) -> None:
+    def on_member_started(self) -> None:
         """Record that the etcd member on the quorum storage is running."""
-        self.runs = True
+        self.member_running = True
 
     def ended(self, now: float, *, after_s: float) -> None:
         """Record that the storage's member has exited for any reason, after it ran for `after_s` seconds."""
-        self.runs = False
+        self.member_running = False
         steady = after_s > 10 * self.timings.lease_s
         self._failed_starts = 0 if steady else self._failed_starts + 1
         self._start_at = now + self.timings.heartbeat_s * (2**self._failed_starts - 1)
 
-    def control_released(self, now: float) -> None:
+    def on_control_released(self, now: float) -> None:
         """Record that this node has given up control of the quorum storage."""
         self.has_control = False
-        self._claim_status, self._look_at, self._still_since = None, now, now
+        self._claim_status, self._next_read_at, self._unchanged_since = None, now, now
         self._hold_off_until = now + 10 * self.timings.heartbeat_s
 
     # ---------------------------------------------------------------- decisions
@@ -177,7 +177,7 @@ class StorageControl:
     def deadline(self, now: float) -> float:
         """Return the latest time at which `step` must be called again."""
         if not self.has_control:
-            return self._look_at
+            return self._next_read_at
         return min(self._renew_at(), self.expires_at, now + self.timings.heartbeat_s)
 
     @property
@@ -191,13 +191,13 @@ class StorageControl:
     def _keep(self, now: float, lease_until: float) -> ControlAction | None:
         if now >= self.expires_at:
             reason = "this node could not renew its control of the quorum storage"
-            return StopMember(at_once=True, reason=reason) if self.runs else ReleaseControl(reason)
+            return StopMember(at_once=True, reason=reason) if self.member_running else ReleaseControl(reason)
         reason = self._reason_to_leave(now, lease_until)
         if reason:
-            return StopMember(at_once=False, reason=reason) if self.runs else ReleaseControl(reason)
+            return StopMember(at_once=False, reason=reason) if self.member_running else ReleaseControl(reason)
         if now >= self._renew_at():
-            return Renew()
-        if not self.runs and self.can_run and now >= self._start_at:
+            return RenewClaim()
+        if not self.member_running and self.can_run and now >= self._start_at:
             return StartMember()
         return None
 
@@ -206,7 +206,7 @@ class StorageControl:
             return "the configuration or a stop requires it"
         if lease_until > now:
             self._lease_seen, self._lease_at = True, now
-        if self._failed_starts >= FAILED_STARTS:
+        if self._failed_starts >= MAX_FAILED_STARTS:
             return f"the etcd member on the quorum storage failed {self._failed_starts} times in a row"
         if self._lease_seen and now >= self._lease_at + keep_control_s(self.timings):
             return "the lease of this node has expired"
@@ -215,7 +215,7 @@ class StorageControl:
         return ""
 
     def _watch(self, now: float) -> ControlAction | None:
-        if now >= self._look_at:
+        if now >= self._next_read_at:
             return ReadClaim()
         claim_status = self._claim_status
         if claim_status is None or self._tried:
@@ -224,7 +224,7 @@ class StorageControl:
             return None
         if claim_status.free or self.lock_ends_with_holder:
             return self._claim(None)
-        if now - self._still_since > self.timings.declaration_wait_s:
+        if now - self._unchanged_since > self.timings.declaration_wait_s:
             return self._claim(claim_status.claim)
         return None
 

@@ -33,7 +33,7 @@ def majority_of(voters: int) -> int:
     return voters // 2 + 1
 
 
-def further_losses(voters: Iterable[int], up: Iterable[int]) -> int:
+def failure_tolerance(voters: Iterable[int], up: Iterable[int]) -> int:
     """Return how many of the voters that are up may be lost, whichever they are; negative if there is no majority."""
     all_voters = set(voters)
     return len(all_voters & set(up)) - majority_of(len(all_voters)) if all_voters else 0
@@ -41,7 +41,7 @@ def further_losses(voters: Iterable[int], up: Iterable[int]) -> int:
 
 def has_majority(voters: Iterable[int], up: Iterable[int]) -> bool:
     """Return True if the voters that are up have a majority."""
-    return further_losses(voters, up) >= 0
+    return failure_tolerance(voters, up) >= 0
 
 
 def removable_voters(voters: frozenset[int], up: frozenset[int]) -> frozenset[int]:
@@ -51,12 +51,12 @@ def removable_voters(voters: frozenset[int], up: frozenset[int]) -> frozenset[in
     empty if no removal helps, or if the cluster has no majority, so that no vote can be changed.
     """
     dead = sorted(voters - up, reverse=True)
-    now = further_losses(voters, up)
+    now = failure_tolerance(voters, up)
     if now < 0:
         return frozenset()
     for count in range(1, len(dead) + 1):
         kept = voters - set(dead[:count])
-        if further_losses(kept, up) > now:
+        if failure_tolerance(kept, up) > now:
             return frozenset(dead[:count])
     return frozenset()
 
@@ -137,20 +137,20 @@ class MoveQuorumMember(LocalValue):
     id: int
 
 
-class Promote(LocalValue):
+class PromoteLearner(LocalValue):
     """Step: give a learner (a member without a vote) its vote."""
 
     id: int
 
 
-class Remove(LocalValue):
+class RemoveMember(LocalValue):
     """Step: remove a member from etcd permanently."""
 
     id: int
     voter: int
 
 
-class RecordQuorum(LocalValue):
+class RecordQuorumVote(LocalValue):
     """Step: record whether the quorum resource votes, and whether its vote is being changed."""
 
     votes: bool
@@ -159,7 +159,7 @@ class RecordQuorum(LocalValue):
     forget_storage: bool = False
 
 
-class RecordNode(LocalValue):
+class RecordNodeVote(LocalValue):
     """Step: record whether a node votes, and whether its vote is being changed."""
 
     node: int
@@ -178,7 +178,14 @@ class VoteWait(LocalValue):
 
 
 VoteStep = (
-    AddQuorumMember | MoveQuorumMember | Promote | Remove | RecordQuorum | RecordNode | ForgetForcedQuorum | VoteWait
+    AddQuorumMember
+    | MoveQuorumMember
+    | PromoteLearner
+    | RemoveMember
+    | RecordQuorumVote
+    | RecordNodeVote
+    | ForgetForcedQuorum
+    | VoteWait
 )
 
 
@@ -254,38 +261,42 @@ def _force_step(vote_state: VoteState) -> VoteStep | None:
 def _quorum_step(vote_state: VoteState) -> VoteStep | None:
     mine = next((member for member in vote_state.members if member.voter == QUORUM_VOTER), None)
     if vote_state.model == "node_majority":
-        return _take_quorum_away(vote_state, mine)
+        return _remove_quorum_resource(vote_state, mine)
     if vote_state.model == "light_witness":
         return None  # a light witness has no etcd member
     if mine is None:
-        return _bring_quorum(vote_state)
+        return _add_quorum_resource(vote_state)
     name = f"{mine.id:x}"
     if mine.learner:
         if (vote_state.lacks_data or vote_state.is_empty) and vote_state.quorum_member == name:
-            return Remove(mine.id, QUORUM_VOTER)  # the member ran before, and can never start again without its data
+            return RemoveMember(
+                mine.id, QUORUM_VOTER
+            )  # the member ran before, and can never start again without its data
         if vote_state.quorum_member != name or not vote_state.quorum_pending:
             if _pending(vote_state) - {QUORUM_VOTER}:
                 return VoteWait("another vote is being changed")
-            return RecordQuorum(votes=False, pending=True, member=name)
+            return RecordQuorumVote(votes=False, pending=True, member=name)
         if vote_state.placed and not mine.in_place:
-            return Remove(mine.id, QUORUM_VOTER)  # another node controls the storage by now, and a learner cannot move
-        return Promote(mine.id)
+            return RemoveMember(
+                mine.id, QUORUM_VOTER
+            )  # another node controls the storage by now, and a learner cannot move
+        return PromoteLearner(mine.id)
     if vote_state.lacks_data and vote_state.quorum_votes:
         return _removal(
             QUORUM_VOTER, mine, vote_state, "the data of the quorum resource are missing on the quorum storage"
         )
     if vote_state.lacks_data and vote_state.quorum_pending:
-        return Remove(mine.id, QUORUM_VOTER)
+        return RemoveMember(mine.id, QUORUM_VOTER)
     if not vote_state.quorum_votes or vote_state.quorum_pending or vote_state.quorum_member != name:
-        return RecordQuorum(votes=True, pending=False, member=name)
+        return RecordQuorumVote(votes=True, pending=False, member=name)
     if vote_state.placed and not mine.in_place:
         return MoveQuorumMember(mine.id)
     return None
 
 
-def _bring_quorum(vote_state: VoteState) -> VoteStep | None:
+def _add_quorum_resource(vote_state: VoteState) -> VoteStep | None:
     if vote_state.quorum_votes or vote_state.quorum_pending or vote_state.quorum_member:
-        return RecordQuorum(votes=False, pending=False, member="")  # the member was removed, and a new one follows
+        return RecordQuorumVote(votes=False, pending=False, member="")  # the member was removed, and a new one follows
     if not vote_state.storage:
         return None
     if not vote_state.placed:
@@ -299,15 +310,15 @@ def _bring_quorum(vote_state: VoteState) -> VoteStep | None:
     return AddQuorumMember()
 
 
-def _take_quorum_away(vote_state: VoteState, mine: StoreMember | None) -> VoteStep | None:
+def _remove_quorum_resource(vote_state: VoteState, mine: StoreMember | None) -> VoteStep | None:
     if mine is not None:
         if mine.learner or (vote_state.quorum_pending and not vote_state.quorum_votes):
-            return Remove(mine.id, QUORUM_VOTER)
+            return RemoveMember(mine.id, QUORUM_VOTER)
         return _removal(QUORUM_VOTER, mine, vote_state, "the quorum resource still votes")
     if vote_state.record_open:
         return VoteWait(vote_state.record_open)
     if vote_state.quorum_votes or vote_state.quorum_pending or vote_state.quorum_member or vote_state.storage:
-        return RecordQuorum(votes=False, pending=False, member="", forget_storage=True)
+        return RecordQuorumVote(votes=False, pending=False, member="", forget_storage=True)
     return None
 
 
@@ -320,13 +331,13 @@ def _node_step(vote_state: VoteState) -> VoteStep | None:
         member = by_voter.get(node)
         joins_by_itself = vote.up and may_vote(node, vote_state)
         if member is None and (vote.votes or (vote.pending and not joins_by_itself)):
-            return RecordNode(node, votes=False, pending=False)
+            return RecordNodeVote(node, votes=False, pending=False)
     unwanted = _unwanted(vote_state)
     for node, vote in sorted(vote_state.nodes.items()):
         member = by_voter.get(node)
         kept = member is not None and not member.learner and node not in unwanted and not vote_state.record_open
         if kept and vote.pending and not vote.votes and not vote.up:
-            return RecordNode(node, votes=True, pending=False)  # the vote need not be removed any more
+            return RecordNodeVote(node, votes=True, pending=False)  # the vote need not be removed any more
     # Nodes that are off lose their votes first, because the vote of a node that is up may be needed until then.
     for node in sorted(unwanted, key=lambda one: (vote_state.nodes[one].up, -one)):
         member = by_voter.get(node)
@@ -334,11 +345,11 @@ def _node_step(vote_state: VoteState) -> VoteStep | None:
         if member is None:
             continue
         if member.learner:
-            return Remove(member.id, node)
+            return RemoveMember(member.id, node)
         if vote_state.record_open:
             continue
         if vote.pending and not vote.votes:
-            return Remove(member.id, node)
+            return RemoveMember(member.id, node)
         return _removal(node, member, vote_state, f"node {node} still votes")
     return None
 
@@ -365,8 +376,8 @@ def _removal(voter: int, member: StoreMember, vote_state: VoteState, waiting: st
     if not has_majority(left, _up(vote_state)):
         return VoteWait(f"{waiting}: without it there would be no majority")
     if voter == QUORUM_VOTER:
-        return RecordQuorum(votes=False, pending=True, member=f"{member.id:x}")
-    return RecordNode(voter, votes=False, pending=True)
+        return RecordQuorumVote(votes=False, pending=True, member=f"{member.id:x}")
+    return RecordNodeVote(voter, votes=False, pending=True)
 
 
 def _pending(vote_state: VoteState) -> set[int]:

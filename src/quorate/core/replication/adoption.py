@@ -22,12 +22,12 @@ class Adopt(LocalValue, kw_only=True):
     number: int
 
 
-def identity(data: str, adoption: int) -> str:
+def data_identity(data: str, adoption: int) -> str:
     """Return the cluster's id for data that their resource type calls `data`, after the adoption with this number."""
     return f"{data}#{adoption}" if adoption else data
 
 
-def adoption_of(data: str) -> int:
+def adoption_number(data: str) -> int:
     """Return the adoption number in a data id; 0 for the initial data of a resource."""
     _, mark, number = data.rpartition("#")
     return int(number) if mark and number.isdecimal() else 0
@@ -40,10 +40,10 @@ def with_adoption(
 
     No replica has the data of this record, so none becomes primary before the chosen one has done its step.
     """
-    number = 1 + max(map(adoption_of, (record.data, *(status.data for status in statuses))))
-    previous = record.data.removesuffix(identity("", adoption_of(record.data)))
+    number = 1 + max(map(adoption_number, (record.data, *(status.data for status in statuses))))
+    previous = record.data.removesuffix(data_identity("", adoption_number(record.data)))
     return ReplicationRecord(
-        data=identity("", number),
+        data=data_identity("", number),
         durability=(DurabilityRecord(primary=wanted.node),),
         generation=record.generation,
         incomplete=tuple(sorted({*nodes} - {wanted.node})),
@@ -60,7 +60,7 @@ def adoption_step(
     `status` is the current status of the replica, and `reported` is the one in the store. `used_generation` is the
     highest generation that the type has found elsewhere, for example in an archive.
     """
-    wanted, done = adoption_of(record.data), adoption_of(status.data)
+    wanted, done = adoption_number(record.data), adoption_number(status.data)
     if done < wanted:
         return Adopt(adoption=wanted, number=number)
     if done > wanted or not status.counts or reported is None or not reported.is_intact(status.data):

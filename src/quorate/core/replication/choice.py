@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from quorate.core.replication.durability import Policy
+from quorate.core.replication.durability import DurabilityPolicy
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.replication import DurabilityRecord, Position, ReplicaStatus, ReplicationRecord
 
@@ -53,7 +53,7 @@ def missing_reports(record: ReplicationRecord, positions: Mapping[int, Position]
     return tuple(missing)
 
 
-def without_given_up(record: ReplicationRecord, positions: Mapping[int, Position]) -> dict[int, Position]:
+def without_discarded(record: ReplicationRecord, positions: Mapping[int, Position]) -> dict[int, Position]:
     """Return the positions without the replicas whose changes may have been discarded. No report may be missing.
 
     After accepted data loss, a replica that returns can have a higher generation than the data with which the group
@@ -64,7 +64,7 @@ def without_given_up(record: ReplicationRecord, positions: Mapping[int, Position
 
 
 def without_never_primary(
-    record: ReplicationRecord, positions: Mapping[int, Position], policy: Policy
+    record: ReplicationRecord, positions: Mapping[int, Position], policy: DurabilityPolicy
 ) -> dict[int, Position]:
     """Return the positions without the replicas that must not become primary.
 
@@ -75,7 +75,7 @@ def without_never_primary(
     return {node: at for node, at in positions.items() if node not in policy.never_primary or record.relies_on(node)}
 
 
-def newest(positions: Mapping[int, Position], preferred: Sequence[int]) -> int:
+def max_advanced(positions: Mapping[int, Position], preferred: Sequence[int]) -> int:
     """Return the node with the most advanced replica. `preferred` breaks ties."""
     top = max(positions.values())
     equal = [node for node, position in positions.items() if position == top]
@@ -86,7 +86,7 @@ def with_new_primary(
     record: ReplicationRecord,
     primary: int,
     positions: Mapping[int, Position],
-    policy: Policy,
+    policy: DurabilityPolicy,
     *,
     after_loss: bool = False,
 ) -> ReplicationRecord:

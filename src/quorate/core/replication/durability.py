@@ -13,7 +13,7 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.resources.replication import DurabilityRecord, Position, ReplicationRecord, Setting
 
 
-class InForce(LocalValue, kw_only=True):
+class ActiveSetting(LocalValue, kw_only=True):
     """The synchronous replication setting with which the primary acknowledges changes now."""
 
     setting: Setting
@@ -21,7 +21,7 @@ class InForce(LocalValue, kw_only=True):
     """The position of the primary when this setting took effect. Later changes are acknowledged by this setting."""
 
 
-class Ordered(LocalValue, kw_only=True):
+class PendingSetting(LocalValue, kw_only=True):
     """A setting that was sent to the primary, and that it has not confirmed yet.
 
     Until it does, either this setting or the previous one can be active. After a reconnect to the primary, the last
@@ -43,7 +43,7 @@ class UseSetting(LocalValue, kw_only=True):
     setting: Setting
 
 
-class Policy(LocalValue, kw_only=True):
+class DurabilityPolicy(LocalValue, kw_only=True):
     """The durability policy that the administrator has configured for a resource."""
 
     synchronous: int = 1
@@ -65,7 +65,9 @@ class Policy(LocalValue, kw_only=True):
         return Setting(members=members, copies=max(self.required, min(self.synchronous, len(members))))
 
 
-def record_for_start(record: ReplicationRecord, policy: Policy, available: Collection[int]) -> ReplicationRecord:
+def record_for_start(
+    record: ReplicationRecord, policy: DurabilityPolicy, available: Collection[int]
+) -> ReplicationRecord:
     """Return the record that must be in the store before the chosen primary starts. Often it is `record` itself.
 
     `available` are the replicas that can be expected to follow. If they are too few, the primary starts without waiting
@@ -82,18 +84,18 @@ def record_for_start(record: ReplicationRecord, policy: Policy, available: Colle
     return replace(record, durability=(*(one for one in record.durability if one not in needed), *needed))
 
 
-def next_step(
+def next_durability_step(
     record: ReplicationRecord,
     primary: int,
-    in_force: InForce,
+    active: ActiveSetting,
     followers: Mapping[int, Position],
-    ordered: Ordered | None,
-    policy: Policy,
+    pending: PendingSetting | None,
+    policy: DurabilityPolicy,
     needing_resync: Collection[int],
 ) -> WriteRecord | UseSetting | None:
     """Return what the primary must do next; None if nothing, or if it must report first.
 
-    `followers` has the position of each complete replica that follows the primary. `ordered` is the last setting that
+    `followers` has the position of each complete replica that follows the primary. `pending` is the last setting that
     the primary has not confirmed. As long as there is one, no record is removed.
 
     If fewer replicas follow than the policy requires, commits block. The absent members stay in the setting, so that
@@ -108,11 +110,11 @@ def next_step(
     if record.durability[-1:] != (latest,):
         others = tuple(one for one in record.durability if one != latest)
         return WriteRecord(record=replace(record, durability=(*others, latest)))
-    if ordered is not None:
-        return UseSetting(setting=wanted) if ordered.setting != wanted else None
-    if in_force.setting != wanted:
+    if pending is not None:
+        return UseSetting(setting=wanted) if pending.setting != wanted else None
+    if active.setting != wanted:
         return UseSetting(setting=wanted)
-    caught_up = sum(followers[node] >= in_force.since for node in wanted.members if node in followers)
+    caught_up = sum(followers[node] >= active.since for node in wanted.members if node in followers)
     if len(record.durability) > 1 and caught_up >= wanted.copies:
         return WriteRecord(record=replace(record, durability=(latest,)))
     if is_short and any(record.relies_on(node) for node in needing_resync if node not in {primary, *wanted.members}):

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from quorate.core.replication.adoption import adoption_of
-from quorate.core.replication.durability import InForce
+from quorate.core.replication.adoption import adoption_number
+from quorate.core.replication.durability import ActiveSetting
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.replication import (
     NO_DETAILS,
@@ -37,7 +37,7 @@ class ReplicaState(LocalValue):
     """True if the node has data that the cluster does not know yet."""
     fits: bool = True
     """False if the replica has diverged from the primary that it follows."""
-    in_force: InForce | None = None
+    in_force: ActiveSetting | None = None
     """The setting of the primary. None if no primary runs here."""
     order: int = 0
     """The number of the last change of the setting that the primary has confirmed."""
@@ -67,7 +67,7 @@ class Follow(LocalValue, kw_only=True):
     """With a request, the replica first stops. To get a full resync, it then reports that it has diverged."""
 
 
-class NoteIncomplete(LocalValue, kw_only=True):
+class MarkIncomplete(LocalValue, kw_only=True):
     """Next step: write this record, if the one in the store has not changed.
 
     Once the store has *confirmed* the write, the data on the disk count as incomplete and can be replaced.
@@ -76,7 +76,7 @@ class NoteIncomplete(LocalValue, kw_only=True):
     record: ReplicationRecord
 
 
-class NoteComplete(LocalValue, kw_only=True):
+class MarkComplete(LocalValue, kw_only=True):
     """Next step: write this record, if the one in the store has not changed.
 
     From then on, the primary may rely on this replica.
@@ -114,10 +114,10 @@ class Promotion(LocalValue, kw_only=True):
     """The highest position that the replica has reported. Its data can have been replaced since the last report."""
 
 
-ReplicaStep = Seal | Follow | NoteIncomplete | NoteComplete | Rebuild
+ReplicaStep = Seal | Follow | MarkIncomplete | MarkComplete | Rebuild
 
 
-def may_lead(node: int, record: ReplicationRecord, status: ReplicaStatus) -> bool:
+def may_promote(node: int, record: ReplicationRecord, status: ReplicaStatus) -> bool:
     """Return True if the owner may start its replica as primary.
 
     The cluster must have chosen this replica, and it must still have everything that it has ever reported, because its
@@ -150,12 +150,12 @@ def replica_step(
     if record.adoption is not None or assignment.owner in record.incomplete:
         return None  # an operator has adopted other data, and no primary has them yet
     if not status.complete and not record.relies_on(node):
-        return Rebuild(primary=assignment.owner, number=number, adoption=adoption_of(record.data))
+        return Rebuild(primary=assignment.owner, number=number, adoption=adoption_number(record.data))
     if status.complete and status.data == record.data and fits:
         if node not in record.incomplete:
             return Follow(primary=assignment.owner, number=number)
-        return NoteComplete(record=replace(record, incomplete=tuple(n for n in record.incomplete if n != node)))
+        return MarkComplete(record=replace(record, incomplete=tuple(n for n in record.incomplete if n != node)))
     if record.relies_on(node):
         return None  # the primary removes this replica from the records first
     others = tuple(n for n in record.incomplete if n != node)
-    return NoteIncomplete(record=replace(record, incomplete=(*others, node)))
+    return MarkIncomplete(record=replace(record, incomplete=(*others, node)))

@@ -59,13 +59,13 @@ class Measurements(LocalValue):
 Check: TypeAlias = Callable[[Measurements], ValidationCheck]
 
 
-def checked(area: str, found: str, problems: Sequence[Problem] = ()) -> ValidationCheck:
+def check_result(area: str, found: str, problems: Sequence[Problem] = ()) -> ValidationCheck:
     """Build the result of a check that ran."""
     result: CheckResult = "failed" if has_errors(problems) else "warning" if problems else "passed"
     return ValidationCheck(area=area, result=result, found=found, problems=tuple(problems))
 
 
-def place(machine: str) -> str:
+def where_of(machine: str) -> str:
     """Return the `where` of a problem that concerns one machine."""
     return f"node.{machine}"
 

@@ -9,7 +9,7 @@ import ipaddress
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 
-from quorate.core.validation.measurements import Measurements, checked, join_names, place
+from quorate.core.validation.measurements import Measurements, check_result, join_names, where_of
 from quorate.model.problems import Problem, error, warning
 from quorate.schema.validation import ValidationCheck
 
@@ -17,31 +17,33 @@ from quorate.schema.validation import ValidationCheck
 def check_names(measured: Measurements) -> ValidationCheck:
     """Check the host names and machine ids, and to which addresses the names resolve."""
     problems: list[Problem] = []
-    for host_name, machines in _equal({name: facts.host_name for name, facts in measured.machines.items()}):
+    for host_name, machines in _duplicates({name: facts.host_name for name, facts in measured.machines.items()}):
         problems.append(error("validation_host_name_twice", host_name=host_name, machines=join_names(machines)))
-    for _, machines in _equal({name: facts.machine_id for name, facts in measured.machines.items()}):
+    for _, machines in _duplicates({name: facts.machine_id for name, facts in measured.machines.items()}):
         problems.append(warning("validation_machine_id_twice", machines=join_names(machines)))
     for machine, facts in measured.machines.items():
         if loopback := [address for address in facts.own_name_addresses if _is_loopback(address)]:
             problems.append(
                 warning(
                     "validation_name_is_loopback",
-                    where=place(machine),
+                    where=where_of(machine),
                     machine=machine,
                     host_name=facts.host_name,
                     address=loopback[0],
                 )
             )
     for machine, found in measured.names.items():
-        if wrong := [host_name for other, host_name in _others(measured, machine) if _is_wrong(measured, other, found)]:
+        if wrong := [
+            host_name for other, host_name in _others(measured, machine) if _resolves_wrongly(measured, other, found)
+        ]:
             problems.append(
-                warning("validation_names_not_found", where=place(machine), machine=machine, names=join_names(wrong))
+                warning("validation_names_not_found", where=where_of(machine), machine=machine, names=join_names(wrong))
             )
     host_names = join_names(facts.host_name for facts in measured.machines.values())
-    return checked("names", f"host names: {host_names}", problems)
+    return check_result("names", f"host names: {host_names}", problems)
 
 
-def _equal(values: dict[str, str]) -> Iterable[tuple[str, list[str]]]:
+def _duplicates(values: dict[str, str]) -> Iterable[tuple[str, list[str]]]:
     """Return each value that several machines have, with these machines."""
     having: defaultdict[str, list[str]] = defaultdict(list)
     for machine, value in values.items():
@@ -53,7 +55,7 @@ def _others(measured: Measurements, machine: str) -> list[tuple[str, str]]:
     return [(other, facts.host_name) for other, facts in measured.machines.items() if other != machine]
 
 
-def _is_wrong(measured: Measurements, machine: str, found: Mapping[str, tuple[str, ...]]) -> bool:
+def _resolves_wrongly(measured: Measurements, machine: str, found: Mapping[str, tuple[str, ...]]) -> bool:
     """Return True if a machine's host name does not resolve, or only to addresses that the machine does not have."""
     facts = measured.machines[machine]
     return not set(found.get(facts.host_name, ())) & {one.address for one in facts.addresses}

@@ -13,13 +13,13 @@ from collections.abc import Set as AbstractSet
 from typing import Final
 
 from quorate.core.authority.timings import PROFILES
-from quorate.core.validation.measurements import Measurements, checked, join_names, place
+from quorate.core.validation.measurements import Measurements, check_result, join_names, where_of
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Severity, error, warning
 from quorate.model.shown_text import counted
 from quorate.schema.validation import MachineAddress, MachineFacts, MeasuredPath, ValidationCheck
 
-LARGEST_LOSS: Final = 0.02
+MAX_PACKET_LOSS: Final = 0.02
 """The fraction of packets that may be lost on a path without a warning."""
 
 
@@ -50,7 +50,7 @@ def check_networks(measured: Measurements) -> ValidationCheck:
     """Check the addresses of the machines, and the paths between them."""
     problems = _address_problems(measured)
     if not (measured.paths or _should_have_paths(measured)):
-        return checked("networks", "the networks to other machines are not checked", problems)
+        return check_result("networks", "the networks to other machines are not checked", problems)
     working = sorted({path.network for path in measured.paths if _works(path)})
     if not working:
         problems.append(error("validation_no_common_network", machines=join_names(measured.machines)))
@@ -61,7 +61,9 @@ def check_networks(measured: Measurements) -> ValidationCheck:
     trips = [path.round_trip_us for path in measured.paths if path.round_trip_us >= 0]
     longest = f"; the longest round trip is {max(trips) / 1000:.2f} ms" if trips else ""
     networks = f": {', '.join(working)}" if working else ""
-    return checked("networks", f"{counted(len(working), 'network')} between the machines{networks}{longest}", problems)
+    return check_result(
+        "networks", f"{counted(len(working), 'network')} between the machines{networks}{longest}", problems
+    )
 
 
 def _should_have_paths(measured: Measurements) -> bool:
@@ -81,7 +83,7 @@ def _address_problems(measured: Measurements) -> list[Problem]:
                 problems.append(
                     error(
                         "validation_address_twice",
-                        where=place(machine),
+                        where=where_of(machine),
                         machine=machine,
                         address=one.address,
                         hardware=one.used_by,
@@ -90,7 +92,7 @@ def _address_problems(measured: Measurements) -> list[Problem]:
                 )
         if strict := join_names(one.interface for one in facts.addresses if one.strict_source_check):
             problems.append(
-                warning("validation_strict_source_check", where=place(machine), machine=machine, interfaces=strict)
+                warning("validation_strict_source_check", where=where_of(machine), machine=machine, interfaces=strict)
             )
     return problems
 
@@ -128,20 +130,20 @@ def _blocked_on(network: str, paths: Iterable[MeasuredPath], connected: Abstract
     """
     senders: defaultdict[tuple[str, tuple[str, ...], bool], list[str]] = defaultdict(list)
     for path in paths:
-        has_other_way = (path.sender, path.receiver) in connected
-        senders[path.receiver, path.blocked_ports, has_other_way].append(path.sender)
+        has_other_path = (path.sender, path.receiver) in connected
+        senders[path.receiver, path.blocked_ports, has_other_path].append(path.sender)
     problems: list[Problem] = []
-    for (receiver, ports, has_other_way), names in senders.items():
+    for (receiver, ports, has_other_path), names in senders.items():
         problem = error(
             "validation_ports_blocked",
-            where=place(receiver),
+            where=where_of(receiver),
             machine=receiver,
             senders=join_names(names),
             network=network,
             family="ip6" if ":" in network else "ip",
             ports=", ".join(ports),
         )
-        problems.append(replace(problem, severity=Severity.WARNING) if has_other_way else problem)
+        problems.append(replace(problem, severity=Severity.WARNING) if has_other_path else problem)
     return problems
 
 
@@ -152,9 +154,9 @@ def _quality(paths: Iterable[MeasuredPath]) -> list[Problem]:
     for path in paths:
         if path.received == 0:
             continue
-        where = place(path.receiver)
+        where = where_of(path.receiver)
         sender, receiver, network = path.sender, path.receiver, path.network
-        if (lost := path.sent - path.received) > max(1, LARGEST_LOSS * path.sent):
+        if (lost := path.sent - path.received) > max(1, MAX_PACKET_LOSS * path.sent):
             problems.append(
                 warning(
                     "validation_packets_lost",

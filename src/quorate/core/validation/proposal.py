@@ -6,7 +6,7 @@ import ipaddress
 import string
 from collections.abc import Mapping
 
-from quorate.core.validation.measurements import Measurements, place
+from quorate.core.validation.measurements import Measurements, where_of
 from quorate.core.validation.networks import common_networks
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, Refused, error, quoted
@@ -21,7 +21,7 @@ class ProposedNode(LocalValue):
     """True if an earlier run has made the machine a node of this cluster."""
 
 
-class Proposal(LocalValue):
+class ClusterProposal(LocalValue):
     """What `cluster create` would create. The first node creates the cluster, and the others join it."""
 
     nodes: tuple[ProposedNode, ...]
@@ -30,9 +30,9 @@ class Proposal(LocalValue):
     client_networks: Mapping[str, str]
 
 
-def propose(
+def propose_cluster(
     cluster: str, measured: Measurements, networks: Mapping[str, str], client_networks: Mapping[str, str]
-) -> Proposal:
+) -> ClusterProposal:
     """Return the proposal for machines that have all responded, or raise `Refused`.
 
     `networks` and `client_networks` are the subnets that the user has chosen, by name. Without `networks`, the nodes
@@ -40,7 +40,7 @@ def propose(
     """
     machines = measured.machines
     problems = [
-        error("machine_in_other_cluster", where=place(machine), machine=machine, cluster=facts.cluster)
+        error("machine_in_other_cluster", where=where_of(machine), machine=machine, cluster=facts.cluster)
         for machine, facts in machines.items()
         if facts.cluster not in {"", cluster}
     ]
@@ -70,7 +70,7 @@ def propose(
         {name: f"{common[subnet]}/{subnet.partition('/')[2]}" for name, subnet in subnets.items()}
         for subnets in (for_nodes, for_clients)
     )
-    return Proposal(nodes, *own_addresses)
+    return ClusterProposal(nodes, *own_addresses)
 
 
 def _chosen(given: Mapping[str, str], common: Mapping[str, str], problems: list[Problem]) -> dict[str, str]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.quorum.votes import MAX_VOTERS
-from quorate.core.validation.measurements import Measurements, checked, join_names
+from quorate.core.validation.measurements import Measurements, check_result, join_names
 from quorate.model.problems import warning
 from quorate.model.shown_text import counted
 from quorate.schema.validation import ValidationCheck
@@ -28,7 +28,7 @@ def check_quorum(measured: Measurements) -> ValidationCheck:
         one, other = (join_names(site) for site in sites)
         problems.append(warning("validation_two_sites", one=one, other=other))
     survives = counted((machines - 1) // 2, "machine")
-    return checked("quorum", f"a cluster of {machines} machines survives the loss of {survives} at once", problems)
+    return check_result("quorum", f"a cluster of {machines} machines survives the loss of {survives} at once", problems)
 
 
 def _check_new_votes(measured: Measurements) -> ValidationCheck:
@@ -38,7 +38,7 @@ def _check_new_votes(measured: Measurements) -> ValidationCheck:
     now, later = ((count - 1) // 2 for count in (measured.votes, votes))
     names, has = join_names(measured.joining), counted(votes, "vote")
     found = f"with {names}, the cluster has {has} and survives the loss of {later} of them at once (now: {now})"
-    return checked("quorum", found, problems)
+    return check_result("quorum", found, problems)
 
 
 def _sites(measured: Measurements) -> list[set[str]]:
@@ -61,4 +61,4 @@ def check_configuration(measured: Measurements) -> ValidationCheck:
         found = "the machines do not belong to a cluster yet"
         return ValidationCheck(area="configuration", result="not_applicable", found=found)
     count = counted(len(measured.cluster_problems), "problem")
-    return checked("configuration", f"cluster {measured.cluster} has {count}", measured.cluster_problems)
+    return check_result("configuration", f"cluster {measured.cluster} has {count}", measured.cluster_problems)

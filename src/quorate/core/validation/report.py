@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorate.core.validation.clocks import check_clocks
-from quorate.core.validation.measurements import Check, Measurements, place
+from quorate.core.validation.measurements import Check, Measurements, where_of
 from quorate.core.validation.names import check_names
 from quorate.core.validation.networks import check_networks
 from quorate.core.validation.quorum import check_configuration, check_quorum
@@ -39,7 +39,7 @@ def build_report(measured: Measurements, at: str) -> ValidationReport:
         *(
             ValidatedMachine(
                 name=name,
-                status=int(_status(checks, place(name))),
+                status=int(_status(checks, where_of(name))),
                 clock_ahead_s=round(measured.clocks_s.get(name, 0.0), 3),
                 facts=facts,
             )

@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Callable
 from typing import Final
 
-from quorate.core.validation.measurements import Measurements, checked, join_names, place
+from quorate.core.validation.measurements import Measurements, check_result, join_names, where_of
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
 from quorate.model.shown_text import counted
@@ -32,11 +32,11 @@ def _step(why: str, login: str) -> str:
 def check_reachability(measured: Measurements) -> ValidationCheck:
     """Check that every machine has responded, that none is a node of another cluster, and that new ones may join."""
     problems = [
-        warning("validation_node_silent", where=place(machine), node=machine)
+        warning("validation_node_silent", where=where_of(machine), node=machine)
         if measured.cluster and machine not in measured.joining
         else error(
             "validation_machine_silent",
-            where=place(machine),
+            where=where_of(machine),
             machine=machine,
             problem=why,
             step=_step(why, measured.logins.get(machine, machine)),
@@ -45,23 +45,23 @@ def check_reachability(measured: Measurements) -> ValidationCheck:
         for machine, why in measured.silent.items()
     ]
     problems += [
-        warning("validation_machine_is_node", where=place(machine), machine=machine, cluster=facts.cluster)
+        warning("validation_machine_is_node", where=where_of(machine), machine=machine, cluster=facts.cluster)
         for machine, facts in measured.machines.items()
         if facts.cluster != ("" if machine in measured.joining else measured.cluster)
     ]
-    problems += [replace(one, where=place(machine)) for machine, why in measured.joining.items() for one in why]
+    problems += [replace(one, where=where_of(machine)) for machine, why in measured.joining.items() for one in why]
     total = len(measured.machines) + len(measured.silent)
     found = f"{len(measured.machines)} of {counted(total, 'machine')} responded"
     if asked := measured.joining.keys() & measured.machines.keys():
         accepted = join_names(machine for machine in asked if not measured.joining[machine])
         found += f"; cluster {measured.cluster} would accept {accepted or 'no new machine'}"
-    return checked("machines", found, problems)
+    return check_result("machines", found, problems)
 
 
 def check_software(measured: Measurements) -> ValidationCheck:
     """Check that each machine has the software that a node needs, and that all have the same versions."""
     problems = [
-        replace(problem, where=place(machine))
+        replace(problem, where=where_of(machine))
         for machine, facts in measured.machines.items()
         for problem in facts.problems
     ]
@@ -76,7 +76,7 @@ def check_software(measured: Measurements) -> ValidationCheck:
         found.append(f"{program} {next(iter(versions)) if len(versions) == 1 else summary}")
         if len(versions) > 1:
             problems.append(warning("validation_versions_differ", program=program, versions=summary))
-    return checked("software", ", ".join(found), [*problems, *_missing_programs(measured)])
+    return check_result("software", ", ".join(found), [*problems, *_missing_programs(measured)])
 
 
 def _versions(measured: Measurements, version: Callable[[MachineFacts], str]) -> dict[str, list[str]]:

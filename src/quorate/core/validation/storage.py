@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorate.core.quorum.member_health import SLOW_MS
-from quorate.core.validation.measurements import Measurements, checked, join_names, place
+from quorate.core.validation.measurements import Measurements, check_result, join_names, where_of
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
 from quorate.schema.validation import MachineFacts, ValidationCheck
@@ -21,9 +21,9 @@ def _lock_problems(measured: Measurements) -> list[Problem]:
     for machine, trials in measured.locks.items():
         for path, outcome in trials.items():
             if outcome == "taken":
-                found.append(error("validation_lock_not_shared", where=place(machine), machine=machine, path=path))
+                found.append(error("validation_lock_not_shared", where=where_of(machine), machine=machine, path=path))
             elif outcome == "other_folder":
-                found.append(error("validation_folder_not_shared", where=place(machine), machine=machine, path=path))
+                found.append(error("validation_folder_not_shared", where=where_of(machine), machine=machine, path=path))
     return found
 
 
@@ -31,7 +31,7 @@ def _path_problems(measured: Measurements) -> list[Problem]:
     """Return a problem for each machine that has not checked a path, or that sees another disk than the cluster."""
     found = []
     for machine in sorted(measured.machines.keys() & (measured.joining or measured.machines).keys()):
-        seen, where = measured.machines[machine].storage, place(machine)
+        seen, where = measured.machines[machine].storage, where_of(machine)
         for path, key in measured.storage.items():
             if path not in seen:
                 found.append(error("validation_storage_not_checked", where=where, machine=machine, path=path))
@@ -62,7 +62,7 @@ def _reservation_problems(measured: Measurements) -> list[Problem]:
             why = "; ".join(f"{machine}: {use}" for machine, use in uses.items() if use) or "the disk has refused it"
             found.append(warning("validation_reservation_not_tried", disk=disk, why=why))
         for machine in measured.reservations.keys() - {holder} if holder else ():
-            where, outcome = place(machine), trials.get(machine, "not_seen")
+            where, outcome = where_of(machine), trials.get(machine, "not_seen")
             if outcome == "taken":
                 found.append(
                     error("validation_reservation_taken", where=where, machine=machine, disk=disk, holder=holder)
@@ -77,7 +77,7 @@ def _reservation_problems(measured: Measurements) -> list[Problem]:
 def check_storage(measured: Measurements) -> ValidationCheck:
     """Check the fsync latency, and whether locks and reservations work on the shared storage."""
     problems = [
-        replace(problem, where=place(machine))
+        replace(problem, where=where_of(machine))
         for machine, facts in measured.machines.items()
         for problem in facts.storage_problems
     ]
@@ -88,7 +88,9 @@ def check_storage(measured: Measurements) -> ValidationCheck:
         found = f"the disk was not tested on {join_names(unknown)}: only root can do this, and not on a node"
         return ValidationCheck(area="storage", result="not_run", found=found)
     problems += [
-        warning("validation_disk_slow", where=place(machine), machine=machine, time_ms=round(sync_ms), limit_ms=SLOW_MS)
+        warning(
+            "validation_disk_slow", where=where_of(machine), machine=machine, time_ms=round(sync_ms), limit_ms=SLOW_MS
+        )
         for machine, sync_ms in times.items()
         if sync_ms > SLOW_MS
     ]
@@ -96,4 +98,4 @@ def check_storage(measured: Measurements) -> ValidationCheck:
     parts = [f"mean time until a write is durable: {summary}"] if times else []
     if unknown and measured.has_only_nodes:
         parts.append(f"no etcd member reports about its disk on {join_names(unknown)}")
-    return checked("storage", "; ".join(parts), problems)
+    return check_result("storage", "; ".join(parts), problems)

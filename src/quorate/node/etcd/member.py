@@ -22,7 +22,7 @@ from quorate.adapters.etcd.messages import Member
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, command, find_binary
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.timings import PROFILES, Timings
-from quorate.core.membership.etcd_versions import etcd_versions, step_problems
+from quorate.core.membership.etcd_versions import etcd_versions, version_change_problems
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.files.paths import fsync_directory
 from quorate.model import keys
@@ -277,7 +277,7 @@ class LocalMember:
         if not self._may_vote(members):
             return "this node should have no vote"
         if mine is None:
-            if unsafe := step_problems(etcd_versions(self._view), spec.name, self._context.installed_etcd):
+            if unsafe := version_change_problems(etcd_versions(self._view), spec.name, self._context.installed_etcd):
                 return unsafe[0].what
             voters = sum(1 for m in members if not m.isLearner)
             if voters >= MAX_VOTERS:

@@ -20,12 +20,12 @@ from quorate.core.quorum.member_age import (
     LogAhead,
     OlderLog,
     StartLater,
-    has_to_stop,
-    is_older,
-    lacks_own_entries,
-    may_start,
-    works_while_stopped,
-    works_without,
+    decide_start,
+    detect_local_rollback,
+    detect_rollback,
+    has_majority_without_member,
+    reason_to_stop,
+    seems_quorate_while_stopped,
 )
 from quorate.model.base import Damaged, Value, decode, encode
 from quorate.model.quorum.member_log import MemberLog
@@ -136,7 +136,7 @@ class MemberAge:
         if self._own is None or not self._other_voters():
             self._compared = True
             return True  # a new member has nothing to lose; a sole voter has no peer to query
-        lost_entries = lacks_own_entries(self._own, self._seen.get(self._node), self._node)
+        lost_entries = detect_local_rollback(self._own, self._seen.get(self._node), self._node)
         if lost_entries is not None:
             await self._block_member(lost_entries)
             return False
@@ -145,7 +145,7 @@ class MemberAge:
         while removals == self._removals:
             report = self._context.report
             heard = report.heard if report is not None else ()
-            match may_start(self._own, heard, self._seen, self._other_voters(), boot_time_s() - began_s):
+            match decide_start(self._own, heard, self._seen, self._other_voters(), boot_time_s() - began_s):
                 case OlderLog() | LogAhead() as found:
                     await self._block_member(found)
                     return False
@@ -187,8 +187,8 @@ class MemberAge:
 
         A member that was already compared restarts immediately, unless the other nodes prove that they do not need it.
         """
-        return works_without(heard, self._voters()) or (
-            not self._compared and works_while_stopped(heard, self._voters())
+        return has_majority_without_member(heard, self._voters()) or (
+            not self._compared and seems_quorate_while_stopped(heard, self._voters())
         )
 
     async def _compare(self) -> None:
@@ -292,12 +292,12 @@ class MemberAge:
                 self._seen[one.peer.node] = one.log
         if self.stopped is not None:
             return
-        if self._last_progress is not None and is_older(self._own, report.heard) is not None:
+        if self._last_progress is not None and detect_rollback(self._own, report.heard) is not None:
             led = await self._has_leader()
-            older = has_to_stop(self._own, self._context.heard(), self._voters(), led=led)
+            older = reason_to_stop(self._own, self._context.heard(), self._voters(), led=led)
             if older is not None:
                 await self._block_member(older)
-        if self.stopped is None and not self._compared and works_without(report.heard, self._voters()):
+        if self.stopped is None and not self._compared and has_majority_without_member(report.heard, self._voters()):
             await self._compare()
         if self.stopped is not None:
             self._context.send_to_sentinel(EndProcess("etcd"))

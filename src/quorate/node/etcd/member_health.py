@@ -19,14 +19,14 @@ from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError, NoResponse, NotSent
 from quorate.adapters.process.proc import start_time_ticks
-from quorate.core.member_timings import is_changing, wanted_election_ms
+from quorate.core.member_timings import is_profile_changing, wanted_election_ms
 from quorate.core.quorum.member_age import LogAhead, OlderLog
 from quorate.core.quorum.member_health import (
     MemberHealth,
     compare_data,
-    damage_in,
-    durations,
-    line_with_cause,
+    find_corruption,
+    find_failure_cause,
+    parse_fsync_metrics,
     port_in_use_message,
 )
 from quorate.model import keys
@@ -118,14 +118,14 @@ class MemberHealthTask:
         if not endpoint and (own := self._context.own_spec()).vote_pending:
             await self._check_learner(endpoint := own.client_url)
         elif not endpoint:
-            self._health.forget()
+            self._health.reset()
             self._silent_from = None
             self._differs, self._disagrees = "", ""
         elif self._age.stopped is not None:
             self._differs = self._age.problem()
             self._trust(False)
         elif self._is_quiet():
-            self._health.looked(self._now(), responded=True)
+            self._health.record_check(self._now(), responded=True)
         else:
             responses, self._responses = self._responses, ()
             try:
@@ -135,27 +135,27 @@ class MemberHealthTask:
                     self._responses, self._responded_at = (*responses[-1:], revision), self._now()
                 self._silent_from = None
                 self._age.looked(status.header.member_id, status.raftIndex, led=bool(status.leader))
-                self._health.looked(self._now(), responded=True)
+                self._health.record_check(self._now(), responded=True)
                 if self._now() >= self._compare_at:
                     await self._compare(endpoint)
                 await self._measure(endpoint)
             except (NotSent, NoResponse):
-                self._health.looked(self._now(), responded=False)
+                self._health.record_check(self._now(), responded=False)
                 await self._look_for_damage()
             except EtcdError:
-                self._health.looked(self._now(), responded=True)  # an error response, for example no leader
-        fails = self._health.fails(self._now()) or bool(self._differs)
+                self._health.record_check(self._now(), responded=True)  # an error response, for example no leader
+        fails = self._health.has_failed(self._now()) or bool(self._differs)
         await self._write_report(bool(self._ports.port) or (bool(endpoint) and fails))
 
     async def _look_for_damage(self) -> None:
         file_paths = self._context.file_paths
         size = await in_thread(_size, self._log)
         self._silent_from = size if self._silent_from is None else min(size, self._silent_from)
-        if not self._health.fails(self._now()) or self._lost_changes() or self._age.damage:
+        if not self._health.has_failed(self._now()) or self._lost_changes() or self._age.damage:
             return
         if not (file_paths.store / member_name(self._node)).exists():
             self._age.damaged("its data directory is missing")
-        elif damage := damage_in(await in_thread(_tail, self._log, self._silent_from)):
+        elif damage := find_corruption(await in_thread(_tail, self._log, self._silent_from)):
             self._silent_from = None
             self._age.damaged(damage)
 
@@ -164,9 +164,9 @@ class MemberHealthTask:
         try:
             await self._etcd_client.status(endpoint)
         except EtcdError as problem:
-            self._health.looked(self._now(), responded=not isinstance(problem, NotSent | NoResponse))
+            self._health.record_check(self._now(), responded=not isinstance(problem, NotSent | NoResponse))
         else:
-            self._health.looked(self._now(), responded=True)
+            self._health.record_check(self._now(), responded=True)
 
     def _is_quiet(self) -> bool:
         """Return True if the member's status cannot have changed, as far as this node can tell.
@@ -234,9 +234,9 @@ class MemberHealthTask:
         if self._now() >= self._measure_at:
             self._measure_at = self._now() + MEASURE_INTERVAL_S
             self._old_log_bytes = await in_thread(_size, self._log)
-            found = durations(await self._etcd_client.http_get(endpoint, "/metrics"))
+            found = parse_fsync_metrics(await self._etcd_client.http_get(endpoint, "/metrics"))
             if found is not None:
-                self._health.measured(*found)
+                self._health.record_fsyncs(*found)
 
     async def _write_report(self, fails: bool) -> None:
         member, known = self._view.authority.up().get(self._node), self._view.store_members.get(self._node)
@@ -248,7 +248,7 @@ class MemberHealthTask:
         elif known is not None and known.record.fails and fails and not known.record.port:
             detail = known.record.detail  # keep the first text, because the last line of the log changes
         else:
-            detail = line_with_cause(await in_thread(_tail, self._log, self._old_log_bytes or 0)) if fails else ""
+            detail = find_failure_cause(await in_thread(_tail, self._log, self._old_log_bytes or 0)) if fails else ""
             detail = self._differs or detail
         status = MemberStatus(
             node=self._node,
@@ -284,7 +284,7 @@ class MemberHealthTask:
         if not self._responses:
             return reported_ms
         found_ms = election_ms_of(self._pid)
-        return found_ms if is_changing(self._view) or found_ms != wanted_election_ms(self._view) else 0
+        return found_ms if is_profile_changing(self._view) or found_ms != wanted_election_ms(self._view) else 0
 
     def _disk_age(self) -> DiskAge:
         if isinstance(self._age.stopped, OlderLog):

@@ -10,7 +10,7 @@ import importlib
 from typing import TYPE_CHECKING, Final
 
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.core.quorum.member_rebuild import can_refill, only_other_voter, rebuild_obstacle
+from quorate.core.quorum.member_rebuild import can_resync_member, only_other_voter, rebuild_obstacle
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused
 from quorate.node.context import NodeContext
@@ -73,7 +73,9 @@ class MemberRebuild:
 
         def is_safe() -> bool:
             heard = (one for one in context.heard() if one.peer.node == other.node)
-            return self._age.needs_rebuild and any(can_refill(one, self._age.seen_of(other.node)) for one in heard)
+            return self._age.needs_rebuild and any(
+                can_resync_member(one, self._age.seen_of(other.node)) for one in heard
+            )
 
         members = await listed_by(context.file_paths, other, urls, LISTED_TIMEOUT_S) if is_safe() else ()
         if len(members) != len(urls) or any(member.isLearner for member in members) or not is_safe():

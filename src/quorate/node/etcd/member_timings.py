@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.member_timings import is_changing, is_settled, must_restart, wanted_election_ms
+from quorate.core.member_timings import is_profile_changing, is_profile_settled, must_restart, wanted_election_ms
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Put, guard
@@ -40,7 +40,7 @@ class MemberTimingsTask:
             return
         if must_restart(view, context.node) and not context.report.silent:
             self._restart()
-        if is_changing(view) and is_settled(view) and context.leads():
+        if is_profile_changing(view) and is_profile_settled(view) and context.leads():
             settled = Put(keys.SPEC_CLUSTER, encode(replace(known.record, settled_profile=known.record.profile)))
             await context.store.commit([guard(keys.SPEC_CLUSTER, known)], [settled])
 

@@ -13,7 +13,7 @@ from typing import Final
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable, parse_versions
 from quorate.adapters.etcd.program import EtcdMissing
-from quorate.core.member_timings import can_spare, is_changing
+from quorate.core.member_timings import has_majority_without, is_profile_changing
 from quorate.core.membership.etcd_versions import etcd_versions, installed_etcd_problems
 from quorate.core.membership.versions import software_of
 from quorate.model.base import encode, replace
@@ -124,8 +124,8 @@ class MemberVersionTask:
             and report.installed != report.running
             and not check_version(report.installed, untested=context.settings.allow_untested_etcd)
             and not installed_etcd_problems(view, context.node)
-            and can_spare(view, context.node)
-            and not is_changing(view)
+            and has_majority_without(view, context.node)
+            and not is_profile_changing(view)
             and not (context.report is None or context.report.silent)
             and await self._do_others_respond()
         )

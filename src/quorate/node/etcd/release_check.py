@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.etcd.program import BINARY_ENVIRONMENT, EtcdMissing, find_binary
-from quorate.core.membership.etcd_versions import step_problems
+from quorate.core.membership.etcd_versions import version_change_problems
 from quorate.files.path_rights import command_problem
 from quorate.model.base import Damaged, LocalValue, decode
 from quorate.model.etcd_versions import EtcdVersions, dotted, numbers
@@ -81,7 +81,7 @@ def check_etcd(settings: Settings, *, may_be_missing: bool = False) -> CheckedEt
 def check_etcd_of_node(file_paths: FilePaths, settings: Settings, name: str) -> CheckedEtcd:
     """Run `check_etcd`, and check that the step from the last known etcd versions is safe."""
     found = check_etcd(settings)
-    steps = step_problems(load_versions(file_paths.etcd_versions), name, found.version)
+    steps = version_change_problems(load_versions(file_paths.etcd_versions), name, found.version)
     return CheckedEtcd(found.version, (*found.problems, *steps))
 
 

@@ -16,7 +16,7 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
 from quorate.core.quorum import votes
 from quorate.core.quorum.light_witness_view import gives_up_vote, is_evicted_and_down, loses_member
-from quorate.core.quorum.outlook import still_lost, storage_vote_obstacle
+from quorate.core.quorum.outlook import forced_out_voters, storage_vote_obstacle
 from quorate.core.quorum.vote_of_stopping_node import gives_up_vote_when_stopping
 from quorate.core.quorum.votes import NodeVote, StoreMember, VoteState
 from quorate.model import keys
@@ -145,7 +145,7 @@ class VoterTask:
             dynamic=spec.dynamic_votes,
             lower_priority=spec.lower_priority_node,
             forced_by_voter=view.forced is None or view.forced.record.had_vote,
-            forced_without=still_lost(view),
+            forced_without=forced_out_voters(view),
         )
 
     def _member(self, member: Member, holder: int) -> StoreMember:
@@ -175,16 +175,16 @@ class VoterTask:
                 self._context.store_members = added.members
             case votes.MoveQuorumMember(id=member):
                 await etcd_client.update_member(member, [_quorum_url(view.nodes[view.quorum_holder()].record)])
-            case votes.Promote(id=member):
+            case votes.PromoteLearner(id=member):
                 await etcd_client.promote_member(member)
-            case votes.Remove(id=member):
+            case votes.RemoveMember(id=member):
                 await etcd_client.remove_member(member)
-            case votes.RecordQuorum(votes=has, pending=pending, member=name, forget_storage=forget):
+            case votes.RecordQuorumVote(votes=has, pending=pending, member=name, forget_storage=forget):
                 changed = replace(view.quorum_spec, votes=int(has), vote_pending=pending, member=name)
                 if forget:
                     changed = replace(changed, kind="", path="")
                 await self._record(keys.SPEC_QUORUM, view.quorum, changed)
-            case votes.RecordNode(node=node, votes=has, pending=pending):
+            case votes.RecordNodeVote(node=node, votes=has, pending=pending):
                 known = view.nodes[node]
                 spec = replace(known.record, votes=int(has), vote_pending=pending)
                 await self._record(f"{keys.SPEC_NODE}{node}", known, spec)

@@ -16,12 +16,12 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Final
 
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.authority.lease_alone import ALONE_LEASE_S, depends_on_store
+from quorate.core.authority.lease_alone import SINGLE_NODE_LEASE_S, depends_on_store
 from quorate.core.key_replacement import (
-    KeysContradict,
-    age,
-    holders,
-    keys_to_take,
+    ConflictingKeys,
+    key_generation,
+    key_holders,
+    keys_to_adopt,
     missed_step,
     next_state,
     participants,
@@ -196,7 +196,7 @@ class KeyReplacementTask:
         report = self._context.report
         if report is None or not depends_on_store(self._view.authority):
             return True
-        return report.lease_until - report.now > ALONE_LEASE_S / 2
+        return report.lease_until - report.now > SINGLE_NODE_LEASE_S / 2
 
     async def _take_missed_step(self, known: Versioned[KeyChange]) -> None:
         """Take the steps that this node has missed, although the store says that all nodes have taken them.
@@ -221,7 +221,7 @@ class KeyReplacementTask:
             new = await self._new_keys(held, change)
             return key_files.accept(held, new) if new is not None else None
         if held.key_progress.number != change.number:  # this node was off when the others accepted the new keys
-            return _newest(await self._others(holders(change, self._statuses(), self._view.authority.up())), held)
+            return _newest(await self._others(key_holders(change, self._statuses(), self._view.authority.up())), held)
         return key_files.send(held) if change.step == "send" else key_files.refuse(held)
 
     async def _new_keys(self, held: NodeKeys, change: KeyChange) -> SharedKeys | None:
@@ -229,7 +229,7 @@ class KeyReplacementTask:
         if held.coming is not None and held.coming.number == change.number:
             return held.coming  # this node got the new keys before its restart
         nodes_with_keys = [
-            node for node in holders(change, self._statuses(), self._view.authority.up()) if node != self._node
+            node for node in key_holders(change, self._statuses(), self._view.authority.up()) if node != self._node
         ]
         if not nodes_with_keys:
             return await in_thread(key_files.generate_keys, self._context.identity.cluster_id, change.number)
@@ -290,13 +290,13 @@ class KeyReplacementTask:
         if not self._responses:
             return
         held = await in_thread(key_files.read_keys, self._directory)
-        newer = {node: one for node, (_, one) in self._responses.items() if age(one) > age(held)}
+        newer = {node: one for node, (_, one) in self._responses.items() if key_generation(one) > key_generation(held)}
         if not newer:
             return  # the usual case; validating the responses would import a large library
         usable = await in_thread(_complete, newer)
         try:
-            found = keys_to_take(held, usable, len(self._context.nodes()) - 1, works=works)
-        except KeysContradict:
+            found = keys_to_adopt(held, usable, len(self._context.nodes()) - 1, store_works=works)
+        except ConflictingKeys:
             log.retry(
                 "shared keys",
                 detail="other nodes have shared keys that do not match, because one of them was evicted. Switch "
@@ -323,8 +323,8 @@ def _complete(responses: Mapping[int, NodeKeys]) -> dict[int, NodeKeys]:
 
 def _newest(responses: Iterable[NodeKeys], held: NodeKeys) -> NodeKeys | None:
     """Return the newest keys in `responses`, or None if the keys of this node are just as new."""
-    found = max(responses, key=age, default=None)
-    return found if found is not None and age(found) > age(held) else None
+    found = max(responses, key=key_generation, default=None)
+    return found if found is not None and key_generation(found) > key_generation(held) else None
 
 
 def _accepted(held: NodeKeys) -> set[str]:

@@ -15,7 +15,7 @@ from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.peers import PeerUnreachable
 from quorate.core.quorum.light_witness import (
     Blocked,
-    GoOnAlone,
+    ContinueAlone,
     ReplaceRecord,
     WaitingTimes,
     WitnessInputs,
@@ -229,11 +229,11 @@ class LightWitnessTask:
                 )
                 if not back_to_both:
                     await access.swap(wanted, alone=not pair.leads)
-            case GoOnAlone() if pair.spec is not None:
+            case ContinueAlone() if pair.spec is not None:
                 await self.start_temporary_member(pair.spec)
             case Blocked(why=why):
                 self._set_reason(access.problem or why)
-            case GoOnAlone() | None:
+            case ContinueAlone() | None:
                 self._why = ""
         return pair.leads and step is None
 

@@ -28,7 +28,7 @@ from quorate.core.quorum.storage_claims import (
     ClaimStatus,
     ReadClaim,
     ReleaseControl,
-    Renew,
+    RenewClaim,
     StartMember,
     StopMember,
     StorageControl,
@@ -224,7 +224,7 @@ class QuorumStorageProcess:
                 await self._read_claim(storage_control)
             case TakeControl(still=still):
                 await self._claim(storage_control, order, self._claims.get(still) if isinstance(still, tuple) else None)
-            case Renew():
+            case RenewClaim():
                 await self._renew(storage_control, order)
             case StartMember():
                 await self._start(storage_control, order)
@@ -256,13 +256,13 @@ class QuorumStorageProcess:
         try:
             seen = await self._storage.evidence()
         except StorageLost as problem:
-            storage_control.claim_read(None, boot_time_s())
+            storage_control.on_claim_read(None, boot_time_s())
             self._report_loss(
                 problem,
                 "check that this node can reach the storage; the cluster works as long as a majority votes without it",
             )
             return
-        storage_control.claim_read(self._sight(seen), boot_time_s())
+        storage_control.on_claim_read(self._sight(seen), boot_time_s())
         claim = seen.claim
         if claim is not None:
             self._note_progress(claim.progress)
@@ -287,16 +287,16 @@ class QuorumStorageProcess:
                 order.cluster, order.node, unchanged_claim=still, newest=newest, known=order.known
             )
         except ClaimRefused as refused:
-            storage_control.refused(boot_time_s())
+            storage_control.on_claim_refused(boot_time_s())
             problem = refused.problem
             if problem.code not in {"quorum_storage_held", "quorum_storage_claim_moves"}:
                 self._update_status(code=problem.code, problem=problem.what, remedy=problem.remedy)
             return
         except StorageLost as lost:
-            storage_control.refused(boot_time_s())
+            storage_control.on_claim_refused(boot_time_s())
             self._report_loss(lost)
             return
-        storage_control.claimed(sent_at, boot_time_s())
+        storage_control.on_claimed(sent_at, boot_time_s())
         _log(f"this node controls the quorum storage {order.path}")
         self._update_status(controls_storage=True, reached=True, holder=order.node, code="", problem="", remedy="")
         if boot_time_s() >= sent_at + storage_control.timings.heartbeat_s:
@@ -309,10 +309,10 @@ class QuorumStorageProcess:
             await self._control.renew(Progress(order.term, order.index))
         except StorageLost as lost:
             _log(f"this node has lost control of the quorum storage: {lost}")
-            storage_control.lost()
+            storage_control.on_claim_lost()
             self._report_loss(lost)
             return
-        storage_control.renewed(sent_at)
+        storage_control.on_renewed(sent_at)
         self._note_progress(self._control.claim.progress)
 
     def _data_in_doubt(self, storage_control: StorageControl, order: StorageOrder) -> bool:
@@ -320,7 +320,7 @@ class QuorumStorageProcess:
 
         It is checked only while no member runs, so that hung storage never delays stopping a member.
         """
-        if self._control is None or storage_control.runs or not order.member:
+        if self._control is None or storage_control.member_running or not order.member:
             return False
         return self._has_data is None or boot_time_s() >= self._check_data_at
 
@@ -335,7 +335,7 @@ class QuorumStorageProcess:
         try:
             self._has_data, self._checked_member = await self._control.has_member(order.member), order.member
         except StorageLost as lost:
-            storage_control.lost()
+            storage_control.on_claim_lost()
             self._forget_check()
             self._report_loss(lost)
             return
@@ -381,7 +381,7 @@ class QuorumStorageProcess:
         await self._control.give_up(for_good=order.retired)
         self._control = None
         self._forget_check()
-        storage_control.control_released(boot_time_s())
+        storage_control.on_control_released(boot_time_s())
         self._forget_missing_data()
         self._report_no_control()
 
@@ -408,7 +408,7 @@ class QuorumStorageProcess:
                 )
                 return
         await self._member.start(order.argv, directory, self._control.descriptors)
-        storage_control.started()
+        storage_control.on_member_started()
         self._forget_check()  # the member may be creating its data now
         self._update_status(runs=True, authorities=order.authorities)
 
@@ -427,7 +427,7 @@ class QuorumStorageProcess:
 
     def _check_member_process(self, storage_control: StorageControl) -> None:
         order = self._order
-        if storage_control.runs and not self._member.running:
+        if storage_control.member_running and not self._member.running:
             storage_control.ended(boot_time_s(), after_s=self._member.ran_s)
             self._update_status(runs=False)
         if order is not None and order.member != self._checked_member:

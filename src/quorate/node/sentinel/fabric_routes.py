@@ -11,7 +11,7 @@ from __future__ import annotations
 import contextlib
 
 from quorate.adapters.kernel.routes import Routes
-from quorate.core.network.routes import RouteChoice
+from quorate.core.network.routes import RouteSelector
 from quorate.node.hardening import ProblemLog
 
 
@@ -21,7 +21,7 @@ class FabricRoutes:
     def __init__(self, own_address: str, own_networks: dict[str, str], *, managed: bool) -> None:
         self._own = own_address
         self._routes = Routes() if managed and own_address and own_address not in own_networks.values() else None
-        self.choice = RouteChoice()
+        self.choice = RouteSelector()
         self._problem_log = ProblemLog()
         if self._routes is not None:
             try:
@@ -66,7 +66,7 @@ class FabricRoutes:
     ) -> str | None:
         """Set the route to another node over the best working network. Return the network if the route was moved.
 
-        `working` and `large_packet_networks` have the same meaning as in `RouteChoice.candidates`.
+        `working` and `large_packet_networks` have the same meaning as in `RouteSelector.candidates`.
         """
         if self._routes is None or not fabric:
             return None
@@ -78,6 +78,6 @@ class FabricRoutes:
                 self._problem_log.report(way, problem)
                 continue
             self._problem_log.clear(way)
-            self.choice.moved(node, network)
+            self.choice.record_route(node, network)
             return network
         return None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.core.authority.heartbeat_intervals import Paces
+from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.lease import Lease
 from quorate.core.authority.messages import Heard
 from quorate.core.network.liveness import PeerMonitor
@@ -11,7 +11,7 @@ from quorate.node.sentinel.heartbeat_exchange import HeartbeatExchange
 
 
 def heard_peers(
-    links: PeerMonitor, lease: Lease, exchange: HeartbeatExchange, paces: Paces, now: float
+    links: PeerMonitor, lease: Lease, exchange: HeartbeatExchange, paces: PeerTimings, now: float
 ) -> tuple[Heard, ...]:
     """Return what this node knows of each peer from its heartbeats and acknowledgements."""
     heard = links.heard(now)

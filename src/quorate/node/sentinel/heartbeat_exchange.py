@@ -6,9 +6,9 @@ both. It has no sockets and no clock, so the simulator can use it too.
 
 from __future__ import annotations
 
-from quorate.core.authority.heartbeat_intervals import Paces
+from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.messages import Acknowledgement, Heartbeat
-from quorate.core.network.paths import LARGE_EVERY, PeerPaths
+from quorate.core.network.paths import MTU_PROBE_EVERY, PeerPaths
 from quorate.core.network.sessions import Envelope, PeerSessions, Receipt, SenderIdentity
 from quorate.model.quorum.member_log import MemberLog
 from quorate.wire.heartbeat import Frame
@@ -17,7 +17,7 @@ from quorate.wire.heartbeat import Frame
 class HeartbeatExchange:
     """Builds and validates one sentinel's datagrams. All times are this node's seconds since boot."""
 
-    def __init__(self, sessions: PeerSessions, paces: Paces) -> None:
+    def __init__(self, sessions: PeerSessions, paces: PeerTimings) -> None:
         self.sessions = sessions
         self.paths = PeerPaths(paces)
         self.seen_logs: dict[int, MemberLog] = {}
@@ -31,7 +31,7 @@ class HeartbeatExchange:
 
     def acknowledgement_frame(self, node: int, network: str, message: Acknowledgement, now: float) -> Frame:
         """Return the datagram that carries an acknowledgement to a node over a network."""
-        return self._frame(node, network, message, self.sessions.address(node, network, now))
+        return self._frame(node, network, message, self.sessions.envelope_for(node, network, now))
 
     def heartbeat_frame(
         self,
@@ -49,7 +49,7 @@ class HeartbeatExchange:
         It also acknowledges the node's heartbeat sent at `acknowledged_at`, if it echoes that heartbeat. With 0.0, it
         acknowledges nothing.
         """
-        envelope = self.sessions.address(node, network, now)
+        envelope = self.sessions.envelope_for(node, network, now)
         acknowledges = 0.0 < acknowledged_at == envelope.echo_sent_at
         return self._frame(node, network, message, envelope, acknowledges=acknowledges, can_wait=can_wait, rests=rests)
 
@@ -58,10 +58,16 @@ class HeartbeatExchange:
 
         It needs no acknowledgement, because the regular heartbeat gets one.
         """
-        if message.serial % LARGE_EVERY:
+        if message.serial % MTU_PROBE_EVERY:
             return None
         return self._frame(
-            node, network, message, self.sessions.address(node, network, now), large=True, can_wait=True, rests=rests
+            node,
+            network,
+            message,
+            self.sessions.envelope_for(node, network, now),
+            large=True,
+            can_wait=True,
+            rests=rests,
         )
 
     def reply_frame(self, frame: Frame, network: str, message: Heartbeat, *, refused: bool) -> Frame:
@@ -85,7 +91,7 @@ class HeartbeatExchange:
             message,
             envelope,
             large=large,
-            gets_large=self.paths.gets_large(node, network),
+            gets_large=self.paths.receives_large_packets(node, network),
             seen_log=self.seen_logs.get(node),
             acknowledges=acknowledges,
             can_wait=can_wait,
@@ -97,14 +103,16 @@ class HeartbeatExchange:
     def heartbeat(self, frame: Frame, heartbeat: Heartbeat, network: str, now: float, timeout_s: float) -> Receipt:
         """Validate a heartbeat and measure its path. `timeout_s` is the suspicion time S between the two nodes."""
         node, envelope = heartbeat.sender.node, frame.envelope
-        self.paths.received(node, network, now)
+        self.paths.record_datagram(node, network, now)
         peer_incarnation = SenderIdentity(heartbeat.sender.incarnation, heartbeat.boot_id)
-        receipt = self.sessions.heartbeat(envelope, node, peer_incarnation, heartbeat.sent_at, network, now, timeout_s)
+        receipt = self.sessions.check_heartbeat(
+            envelope, node, peer_incarnation, heartbeat.sent_at, network, now, timeout_s
+        )
         if receipt.proves_peer_alive:
             self.paths.heard(node, network, envelope.session, heartbeat.serial, now)
             self.paths.record_size(node, network, large=frame.large, peer_gets_large=frame.gets_large)
             if envelope.echo_here:
-                self.paths.measured(node, network, now - envelope.echo_sent_at - envelope.echo_held_us / 1e6)
+                self.paths.record_round_trip(node, network, now - envelope.echo_sent_at - envelope.echo_held_us / 1e6)
             self._note_logs(frame, heartbeat)
             if frame.refused:
                 self.refused_at[node] = now
@@ -123,7 +131,7 @@ class HeartbeatExchange:
 
     def acknowledgement(self, frame: Frame, acknowledgement: Acknowledgement, network: str) -> bool:
         """Return True if an acknowledgement counts: it is new, and comes from its sender's current session."""
-        return self.sessions.acknowledgement(frame.envelope, acknowledgement.sender.node, network)
+        return self.sessions.accept_acknowledgement(frame.envelope, acknowledgement.sender.node, network)
 
     def large_packet_networks(self, node: int, alive: tuple[str, ...]) -> tuple[str, ...]:
         """Return those networks in `alive` that also deliver large packets to `node`."""

@@ -25,8 +25,8 @@ from typing import Final
 
 from quorate.adapters.kernel.announcer import Announcer
 from quorate.adapters.kernel.interfaces import Link, links_and_addresses
-from quorate.core.authority.heartbeat_intervals import routed
-from quorate.core.network.address_announcements import Announcements
+from quorate.core.authority.heartbeat_intervals import routed_peer_addresses
+from quorate.core.network.address_announcements import AnnouncementSchedule
 from quorate.node.hardening import log
 from quorate.node.sentinel.heartbeat_exchange import HeartbeatExchange
 from quorate.runtime.netlink import address_bytes
@@ -164,7 +164,7 @@ class HeartbeatSockets:
     def _addresses_to(self, node: int) -> dict[str, str]:
         """Return the address of `node` for each network of this node from which `node` can be reached."""
         own, peer = self.addresses.get(self._node, {}), self.addresses.get(node, {})
-        return {network: at for network, at in peer.items() if network in own} or routed(own, peer)
+        return {network: at for network, at in peer.items() if network in own} or routed_peer_addresses(own, peer)
 
     def open_sockets(self) -> tuple[HeartbeatSocket, ...]:
         """Return the open sockets, for the hand-over in a re-exec."""
@@ -330,7 +330,7 @@ class AddressAnnouncer:
 
     def __init__(self, exchange: HeartbeatExchange) -> None:
         self._exchange = exchange
-        self._announcements = Announcements()
+        self._announcements = AnnouncementSchedule()
         self._announcer = Announcer()
         self._check_at = 0.0
 

@@ -8,7 +8,12 @@ from __future__ import annotations
 import json
 from dataclasses import dataclass
 
-from quorate.core.authority.heartbeat_intervals import NodeLocation, Paces, paces_of, settings_of_mapping
+from quorate.core.authority.heartbeat_intervals import (
+    NodeLocation,
+    PeerTimings,
+    parse_heartbeat_settings,
+    peer_timings_of,
+)
 from quorate.core.authority.timings import Timings
 from quorate.node.config.paths import FilePaths
 
@@ -20,7 +25,7 @@ class StartupConfig:
     node: int
     """The number of this node."""
     timings: Timings
-    paces: Paces
+    paces: PeerTimings
     addresses: dict[int, dict[str, str]]
     """The address of each node on each network on which heartbeats are sent."""
     fabric_addresses: dict[int, str]
@@ -30,7 +35,7 @@ class StartupConfig:
         """Read the files of this node. Raises OSError, ValueError, KeyError, TypeError or AttributeError."""
         node = int(json.loads(file_paths.identity.read_text())["node"])
         saved = json.loads(file_paths.saved_cluster.read_text())
-        settings = settings_of_mapping(saved["cluster"])
+        settings = parse_heartbeat_settings(saved["cluster"])
         nodes = {int(spec["node"]): spec for spec in saved["nodes"]}
         quiet = set(saved.get("networks_without_heartbeats", ()))
         addresses = {
@@ -40,7 +45,7 @@ class StartupConfig:
         return StartupConfig(
             node=node,
             timings=settings.timings(),
-            paces=paces_of(settings, node, locations),
+            paces=peer_timings_of(settings, node, locations),
             addresses=addresses,
             fabric_addresses={number: str(spec.get("fabric_address", "")) for number, spec in nodes.items()},
         )

@@ -10,10 +10,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from quorate.core.authority.heartbeat_intervals import Paces, between
+from quorate.core.authority.heartbeat_intervals import PeerTimings, transition_timings
 from quorate.core.authority.lease import Effect, Lease, LeaseState
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Order, Peer, Renewal, Report
-from quorate.core.authority.suspension import Limits
+from quorate.core.authority.suspension import SuspendLimitsByGroup
 from quorate.core.authority.timings import Timings
 from quorate.core.network.heartbeat_schedule import HeartbeatSchedule
 from quorate.core.network.liveness import PeerMonitor
@@ -95,16 +95,16 @@ class SentinelLoop:
         boot_id: str,
         ended: str,
         now: float,
-        paces: Paces | None = None,
+        paces: PeerTimings | None = None,
         lease: type[Lease] = Lease,
         sessions: type[PeerSessions] = PeerSessions,
     ) -> None:
         self.node = node
         self.timings = timings
         """The hang timeout, and the heartbeat timings within a subnet."""
-        self.paces = paces or Paces(timings.pace)
+        self.paces = paces or PeerTimings(timings.pace)
         """The heartbeat interval and the suspicion time S for each peer."""
-        self._quickest_s, self._slowest = self.paces.quickest_s, self.paces.slowest
+        self._quickest_s, self._slowest = self.paces.min_interval_s, self.paces.slowest
         self.lease = lease(node, timings, now)
         self.lease.ended = ended
         self.links = PeerMonitor(self.paces)
@@ -144,8 +144,8 @@ class SentinelLoop:
         """For each node and network, the last datagram that proved the node alive."""
 
     def _excuse(self, peer: Peer, until: float) -> None:
-        self.links.excuse(peer, until)
-        self.exchange.paths.excuse(peer.node, until)
+        self.links.ignore_silence(peer, until)
+        self.exchange.paths.ignore_silence(peer.node, until)
 
     # ---------------------------------------------------------------- re-exec
 
@@ -176,11 +176,11 @@ class SentinelLoop:
         self._serials = dict(state.serials)
         self.log, self.log_in_use, self.log_led = state.log, state.log_in_use, state.log_led
         self.watchdog_s = state.watchdog_s
-        self.lease.resume(state.lease)
+        self.lease.restore(state.lease)
         self.exchange.sessions.recorded = dict(state.lease.order.members)
         for one in sorted(state.heard, key=lambda one: one.at):
             frame = one.frame
-            if not frame.acknowledges and self.resting.allows(state.lease.order, frame.message.sender):
+            if not frame.acknowledges and self.resting.may_rest(state.lease.order, frame.message.sender):
                 # This session was accepted before the re-exec. After a rest, its echo is too old to prove that again.
                 frame = frame._replace(envelope=frame.envelope._replace(echo_sent_at=one.at, echo_here=False))
             self.receive(one.network, frame, one.at)
@@ -196,7 +196,7 @@ class SentinelLoop:
             if peers.get(node) != self.peers[node]:
                 self.resting.wake(node, now)
         self.peers = peers
-        self.exchange.paths.learn(dict(peers), now)
+        self.exchange.paths.set_paths(dict(peers), now)
 
     def networks_to(self, node: int, now: float) -> tuple[tuple[str, ...], tuple[str, ...]]:
         """Return the networks on which `node` is heard, and those of them that also carry large packets."""
@@ -228,7 +228,7 @@ class SentinelLoop:
         first = self.lease.acknowledged_since(reply.sender) == 0.0
         acting = self.lease.acting(now)
         reported_late = self._reported_at >= self._renewal_due_at()
-        effects = self.lease.acknowledged(reply, now)
+        effects = self.lease.handle_acknowledgement(reply, now)
         self._outputs += effects
         acknowledged_first = first and self.lease.acknowledged_since(reply.sender)
         if acknowledged_first or acting != self.lease.acting(now) or (effects and reported_late):
@@ -258,7 +258,7 @@ class SentinelLoop:
         if acknowledgement is not None:
             reply = self.exchange.acknowledgement_frame(node, network, acknowledgement, now)
             self._outputs.append(Send(node, network, reply))
-        if self.resting.allows(self.lease.order, heartbeat.sender):
+        if self.resting.may_rest(self.lease.order, heartbeat.sender):
             # The next report carries the changes. After a fault every node has some, and each report covers all nodes.
             self._let_rest(network, frame, heartbeat, now)
             return
@@ -269,7 +269,7 @@ class SentinelLoop:
     def _let_rest(self, network: str, frame: Frame, heartbeat: Heartbeat, now: float) -> None:
         """Pause heartbeats to a healthy peer for one interval per peer, so all such peers cost as much as one."""
         node, paths = heartbeat.sender.node, self.exchange.paths
-        if self.resting.is_complete(heartbeat, network, self.peers[node], now) and paths.carry_large_packets(node):
+        if self.resting.record_heartbeat(heartbeat, network, self.peers[node], now) and paths.carry_large_packets(node):
             intervals = len(self.peers) + (2 if node < self.node else 0)  # only one of the two has to initiate
             self.resting.rest(heartbeat.sender, now + intervals * self.paces.of(node).heartbeat_s)
             if not frame.rests:
@@ -282,37 +282,41 @@ class SentinelLoop:
             return  # the heartbeat came over another network before
         self._newest[node] = heartbeat
         if node == self.lease.order.coordinator and frame.envelope.reply == 0:
-            self._schedule.follow(node, now)
+            self._schedule.align_to(node, now)
 
-    def retime(self, timings: Timings, now: float, paces: Paces | None = None) -> None:
+    def retime(self, timings: Timings, now: float, paces: PeerTimings | None = None) -> None:
         """Change the heartbeat timings. Only an `Order` changes the lease duration.
 
         Nodes learn of a change one after the other. So each pair first uses the shorter of the two heartbeat intervals
         and the longer of the two suspicion times, and switches once every node knows the new values. No node is
         suspected because of a changed setting.
         """
-        wanted = (timings, paces or Paces(timings.pace))
+        wanted = (timings, paces or PeerTimings(timings.pace))
         if wanted == self._wanted_timings:
             return
         self._wanted_timings, self._retime_at = wanted, now + TIMINGS_CHANGE_DELAY_S
-        self._use(self.timings.at(self.timings.pace.mildest(timings.pace)), between(self.paces, wanted[1]), now)
+        self._use(
+            self.timings.with_heartbeat(self.timings.pace.max_tolerant(timings.pace)),
+            transition_timings(self.paces, wanted[1]),
+            now,
+        )
 
-    def _use(self, timings: Timings, paces: Paces, now: float) -> None:
+    def _use(self, timings: Timings, paces: PeerTimings, now: float) -> None:
         self.timings = self.lease.timings = timings
-        self.paces, self._quickest_s, self._slowest = paces, paces.quickest_s, paces.slowest
+        self.paces, self._quickest_s, self._slowest = paces, paces.min_interval_s, paces.slowest
         self.links.set_intervals(paces)
-        self.exchange.paths.retime(paces, now)
+        self.exchange.paths.set_intervals(paces, now)
         self._schedule = HeartbeatSchedule(paces, now)
         self._send_heartbeats(now)
 
     def order(self, order: Order, now: float) -> None:
         """Apply an order from the daemon, and report back."""
         asked, up = self.lease.order.admitting, self.lease.order.up
-        self._outputs += self.lease.follow(order, now)
+        self._outputs += self.lease.apply_order(order, now)
         self.links.watch(self.lease.order.watched, now)
         current = self.lease.order
         self.exchange.sessions.recorded = dict(current.members)
-        if self.resting.follow(current, now) or set(current.admitting) - set(asked) or (current.up and not up):
+        if self.resting.apply_order(current, now) or set(current.admitting) - set(asked) or (current.up and not up):
             self._send_heartbeats(now)  # the peers then acknowledge immediately, or grant the first lease
         self._report(now)
 
@@ -330,7 +334,7 @@ class SentinelLoop:
     def progress(self, now: float) -> None:
         """Record the daemon's progress, and report to it if the last report is older than an interval."""
         self._daemon_progress_at = now
-        self.lease.progress(now)
+        self.lease.record_progress(now)
         if now - self._reported_at >= self._quickest_s:
             self._report(now)
 
@@ -341,7 +345,7 @@ class SentinelLoop:
         self._send_heartbeats(now)
         self._report(now)
 
-    def limit_suspension(self, limits: Limits | None) -> None:
+    def limit_suspension(self, limits: SuspendLimitsByGroup | None) -> None:
         """Set the suspension limit of each group that may run here.
 
         With None, lease expiry terminates all resources.
@@ -350,7 +354,7 @@ class SentinelLoop:
 
     def settled(self, frozen: frozenset[str], now: float) -> None:
         """Record that these groups are certainly frozen, and that all other resources are terminated."""
-        self._outputs += self.lease.settled(frozen, now)
+        self._outputs += self.lease.confirm_frozen(frozen, now)
         self._report(now)
 
     def terminate(self, reason: str, now: float) -> None:
@@ -368,14 +372,14 @@ class SentinelLoop:
         if (self.timings, self.paces) != self._wanted_timings and now >= self._retime_at:
             self._use(*self._wanted_timings, now)
         if now - self._ticked_at > STALLED_BEATS * self._quickest_s:
-            self.links.stalled(now - self._ticked_at, now)
+            self.links.record_stall(now - self._ticked_at, now)
         if now - self._ticked_at > self.lease.times.lease_s / 2 + self._quickest_s:
             self._stall = now, now - self._ticked_at
         self._ticked_at = now
         released = self.lease.released_epoch
         effects = self.lease.tick(now)
         self._outputs += effects
-        silent = frozenset(self.links.silent(now))
+        silent = frozenset(self.links.silent_peers(now))
         if now >= self._schedule.next_at:
             self._send_heartbeats(now, due_only=True)
         if silent != self._silent or effects or now >= self._report_due_at():
@@ -418,7 +422,7 @@ class SentinelLoop:
         intervals = self._schedule.take_due(now, all_peers=not due_only)
         nodes = [node for node in self.peers if node != self.node and self.paces.of(node).heartbeat_s in intervals]
         if self.lease.order.may_rest:
-            self.resting.notice(self._working(now))
+            self.resting.wake_on_fault(self._working(now))
             for node in nodes:
                 self.resting.wake_if_due(node, now)
         self._send_to([node for node in nodes if not (due_only and node in self.resting)], now, is_regular=due_only)
@@ -489,7 +493,7 @@ class SentinelLoop:
                 released_epoch=lease.released_epoch,
                 acting=lease.acting(now),
                 heard=heard_peers(self.links, self.lease, self.exchange, self.paces, now),
-                silent=self.links.silent(now),
+                silent=self.links.silent_peers(now),
                 unsettled=lease.order.unsettled,
                 watchdog_s=self.watchdog_s,
                 order=lease.order if with_order else None,

@@ -35,8 +35,8 @@ class PathReporter:
     def due_report(self, links: PeerMonitor, now: float) -> channel.Paths | None:
         """Return the report for the daemon if one is due, otherwise None."""
         paths = self._exchange.paths
-        paths.check_time(now)
-        lost = paths.lost()
+        paths.detect_lost_paths(now)
+        lost = paths.lost_paths()
         if lost == self.lost and now < self._report_at:
             return None
         self._report_at = now + REPORT_INTERVAL_S

@@ -21,10 +21,10 @@ import sys
 import tomllib
 from typing import Final, cast
 
-from quorate.core.authority.heartbeat_intervals import Paces
-from quorate.core.authority.lease import EXPIRED, DaemonHung, KeepOnly, LeaseMoved, Resume, StopAll, Suspend
+from quorate.core.authority.heartbeat_intervals import PeerTimings
+from quorate.core.authority.lease import EXPIRED, DaemonHung, KillFrozenExcept, LeaseExtended, Resume, StopAll, Suspend
 from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
-from quorate.core.authority.timings import ENDING_FRACTION, FREEZING_FRACTION, Pace
+from quorate.core.authority.timings import ENDING_FRACTION, FREEZING_FRACTION, HeartbeatTiming
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state, archived_states
 from quorate.node.hardening import harden, lock_for_process, log
@@ -99,7 +99,7 @@ class Sentinel:
         self._handles_server = HandlesServer(
             HandleRegistry(file_paths.handles, boot, agents),
             self._selector,
-            lambda: self.loop.lease.goes_on(boot_time_s()),
+            lambda: self.loop.lease.is_valid_or_suspended(boot_time_s()),
             self._on_all_terminated,
             lambda process: self._processes.host_of(process),  # noqa: PLW0108 - created below
         )
@@ -266,7 +266,7 @@ class Sentinel:
         now = boot_time_s()
         if now - max(self._stepped_at, wake_at) > STALL_S:  # the machine can also stall while the sentinel works
             self._processes.hang_detector.stalled(now)
-            self.loop.exchange.paths.stalled(now)
+            self.loop.exchange.paths.record_stall(now)
         self._stepped_at = now
         self.loop.tick(now)
         self._carry_out()
@@ -275,7 +275,7 @@ class Sentinel:
         if self._lease_renewed:
             self._lease_renewed = False
             self._replace_programs()
-        self._watchdog.step(safe=self.loop.lease.safe(now))
+        self._watchdog.step(safe=self.loop.lease.is_safe(now))
         if now >= min(due[1:]) or self._needs_check(now):
             self._checked_at = now
             self._check(now)
@@ -287,7 +287,9 @@ class Sentinel:
         if since_s < CHECK_INTERVAL_S:
             return False
         paths, lost = self.loop.exchange.paths, self._path_reporter.lost
-        return since_s >= QUIET_CHECK_INTERVAL_S or paths.is_any_late(now) or (bool(lost) and lost != paths.lost())
+        return (
+            since_s >= QUIET_CHECK_INTERVAL_S or paths.is_any_late(now) or (bool(lost) and lost != paths.lost_paths())
+        )
 
     def _check(self, now: float) -> None:
         """Check everything that is not as urgent as heartbeats and the lease."""
@@ -330,9 +332,9 @@ class Sentinel:
                     self._daemon_connection.send(output)
                 case StopAll(incarnation=incarnation, reason=reason):
                     self._terminate_all(incarnation, reason)
-                case Suspend() | KeepOnly() | Resume():
+                case Suspend() | KillFrozenExcept() | Resume():
                     self._use_freezer(output)
-                case LeaseMoved(incarnation=incarnation, until=until, ending_s=ending_s):
+                case LeaseExtended(incarnation=incarnation, until=until, ending_s=ending_s):
                     self._lease_renewed = True
                     self._handles_server.handles.begin_incarnation(incarnation)
                     self._lease_page.write(
@@ -403,8 +405,10 @@ class Sentinel:
             case channel.Pace(timings=timings, peers=peers):
                 self._settings[channel.Pace] = message
                 self._processes.hang_detector.hang_limit_s = timings.hang_limit_s
-                by_node = {node: Pace(beat / 1000, silence / 1000) for node, (beat, silence) in peers.items()}
-                self.loop.retime(timings, now, Paces(timings.pace, by_node))
+                by_node = {
+                    node: HeartbeatTiming(beat / 1000, silence / 1000) for node, (beat, silence) in peers.items()
+                }
+                self.loop.retime(timings, now, PeerTimings(timings.pace, by_node))
             case channel.MemberProgress(log=member_log, in_use=in_use, led=led):
                 self.loop.member_log(member_log, now, in_use=in_use, led=led)
             case channel.HeartbeatKeys():
@@ -460,7 +464,7 @@ class Sentinel:
         else:
             self.loop.limit_suspension(None)
 
-    def _use_freezer(self, effect: Suspend | KeepOnly | Resume | None) -> None:
+    def _use_freezer(self, effect: Suspend | KillFrozenExcept | Resume | None) -> None:
         """Execute or check an effect of a suspension. Terminate the incarnation if something may still be running."""
         if self._freezer is None or self.loop.lease.revoked:
             return
@@ -468,7 +472,7 @@ class Sentinel:
             match effect:
                 case Suspend():
                     self._freezer.suspend(effect, block_addresses=self._address_guard.revoke)
-                case KeepOnly(groups=groups):
+                case KillFrozenExcept(groups=groups):
                     self._freezer.keep_only(groups)
                 case Resume(by=by):
                     self._freezer.resume(by)
@@ -521,7 +525,7 @@ class Sentinel:
         Disarm the watchdog if that is safe, remove the packet filter if it protects no address, and remove the sockets.
         If the node has left the cluster, archive its state directory.
         """
-        self._watchdog.disarm_if_safe(safe=self.loop.lease.safe(boot_time_s()))
+        self._watchdog.disarm_if_safe(safe=self.loop.lease.is_safe(boot_time_s()))
         self._address_guard.close()
         self._fabric.close()
         for path in (self.file_paths.sentinel_socket, self.file_paths.handles_socket):

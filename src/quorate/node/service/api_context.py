@@ -16,7 +16,7 @@ from quorate.control.execution.access import Caller, caller_with_key
 from quorate.core.authority.messages import Report
 from quorate.core.authority.timings import Timings
 from quorate.core.network.paths import PathState
-from quorate.core.quorum.member_health import durations
+from quorate.core.quorum.member_health import parse_fsync_metrics
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.problems import Problem
@@ -167,7 +167,7 @@ class ApiContext:
             async with asyncio.timeout(wait_s):
                 while endpoint := self._context.own_member_url():
                     try:
-                        return durations(await self._context.etcd_client.http_get(endpoint, "/metrics"))
+                        return parse_fsync_metrics(await self._context.etcd_client.http_get(endpoint, "/metrics"))
                     except EtcdError as problem:
                         log.info("validation", detail=f"the etcd member did not tell its speed: {problem!r}")
                     await asyncio.sleep(RETRY_INTERVAL_S)

@@ -33,7 +33,7 @@ class HeartbeatIntervals:
         quiet = context.quiet_networks()
         paces = heartbeat_intervals_of(cluster, context.node, context.nodes(), quiet)
         membership = context.membership
-        context.timings = membership.timings = timings_of(cluster).at(paces.slowest)
+        context.timings = membership.timings = timings_of(cluster).with_heartbeat(paces.slowest)
         membership.paces = paces
         context.etcd_client.set_connect_timeout(context.timings.connect_timeout_s)
         return channel.Pace(

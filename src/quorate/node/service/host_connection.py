@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
-from quorate.core.group_run import BringOnline, Command, ForceOffline, Respecify, TakeOffline
+from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
 from quorate.core.membership.versions import newer_properties
 from quorate.core.replication.replica import Promotion
 from quorate.model.base import LocalValue, replace
@@ -203,7 +203,7 @@ class HostConnection:
                     self._awaiting_online[spec.id] = None
                     self.running |= {spec.id}
                 self._write(channel.Online(spec.id, token, self._promotion(promotion)))
-            case Respecify(spec=spec, maintained=maintained):
+            case UpdateSpec(spec=spec, maintained=maintained):
                 self._open(spec, maintained=spec.id in self._maintained if maintained is None else maintained)
             case TakeOffline(resource=resource, token=token, reason=reason, to=to):
                 target = self._node_name(to) if to else ""

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 
-from quorate.core.group_run import Respecify
+from quorate.core.group_run import UpdateSpec
 from quorate.core.leftovers import disk_resources, may_use_disk
 from quorate.core.placement.replicas import possible_nodes
 from quorate.core.reasons import node_name
@@ -83,7 +83,7 @@ class HostNotices:
         for resource in connection.open_resources:
             known = self._decisions.view.resources.get(resource)
             if known is not None:
-                connection.send(Respecify(self._decisions.spec_for_host(known.record)))
+                connection.send(UpdateSpec(self._decisions.spec_for_host(known.record)))
             elif (
                 resource not in connection.running and stored_id(resource) not in self._decisions.view.resources
             ):  # `HostConnections` terminates deleted resources that still run
@@ -111,7 +111,7 @@ class HostNotices:
     def _send_specification(self, spec: ResourceSpec) -> None:
         for connection in self._connections():
             if spec.id in connection.open_resources:
-                connection.send(Respecify(self._decisions.spec_for_host(spec)))
+                connection.send(UpdateSpec(self._decisions.spec_for_host(spec)))
 
     def _deleted(self, spec: ResourceSpec) -> None:
         """Notify the resource type of a deletion, if this node ran the resource's group.

@@ -20,10 +20,10 @@ from contextvars import Context
 from functools import partial
 from pathlib import Path
 
-from quorate.core.group_run import BringOnline, Command, ForceOffline, Respecify, TakeOffline
+from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
 from quorate.core.program_locks import ProgramLocks
 from quorate.core.replication.adoption import Adopt
-from quorate.core.replication.durability import InForce, UseSetting
+from quorate.core.replication.durability import ActiveSetting, UseSetting
 from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, ReplicaState, Seal
 from quorate.model.base import replace
 from quorate.model.resources.copies import instance_id, stored_id
@@ -117,7 +117,7 @@ class HostConnections:
                 self.notices.related_names,
                 self.notices.node_name,
                 self._requested,
-                self.locks.reported,
+                self.locks.restore,
                 self._replica_reported,
             )
             self._connections[name] = connection
@@ -149,7 +149,7 @@ class HostConnections:
             case BringOnline(spec=spec, is_restart=is_restart):
                 self._restarts[spec.id] += is_restart
                 self._host_for(spec).send(command)
-            case Respecify(spec=spec):
+            case UpdateSpec(spec=spec):
                 for connection in self._connections_with(spec.id):
                     connection.send(command)
             case TakeOffline(resource=resource) | ForceOffline(resource=resource):
@@ -157,7 +157,7 @@ class HostConnections:
                 for connection in self._connections_with(resource):
                     if known is not None and resource in connection.running:
                         connection.send(
-                            Respecify(self._decisions.spec_for_host(known.record))
+                            UpdateSpec(self._decisions.spec_for_host(known.record))
                         )  # the host must know the current action for a failed stop
                     connection.send(command)
 
@@ -235,7 +235,7 @@ class HostConnections:
         in_force = None
         if report.since is not None:
             members = tuple(sorted(numbers[name] for name in report.members if name in numbers))
-            in_force = InForce(setting=Setting(members=members, copies=report.copies), since=report.since)
+            in_force = ActiveSetting(setting=Setting(members=members, copies=report.copies), since=report.since)
         state = ReplicaState(
             number=report.number,
             data=report.data,
@@ -255,7 +255,7 @@ class HostConnections:
             followers={numbers[name]: position for name, position in report.followers.items() if name in numbers},
         )
         self._decisions.replica_state(report.resource_id, state)
-        if self._decisions.view.touched:
+        if self._decisions.view.dirty:
             self._changed()
 
     def prepare(self, specs: tuple[ResourceSpec, ...]) -> None:
@@ -286,7 +286,7 @@ class HostConnections:
         ]:
             self._tasks.pop(name).cancel()
             self._forget_replicas(self._connections.pop(name))
-            self.locks.reported(name, {})
+            self.locks.restore(name, {})
             self._decisions.forget_own_host(name)
             self._send_to_sentinel(channel.EndProcess(f"{CHILD_PREFIX}{name}"))
 
@@ -415,7 +415,7 @@ class HostConnections:
             if name != host
             for resource in connection.running
         }
-        self._decisions.view.touched_all = True
+        self._decisions.view.all_dirty = True
         self._decisions.host_connected(self._resources_of(host))
         self._decisions.host_lost(self._resources_of(host) - current - elsewhere)
         for resource in current:
@@ -435,7 +435,7 @@ class HostConnections:
         if self._waiting_replicas and not self._previous_hosts_missing():
             replicas, self._waiting_replicas = frozenset(self._waiting_replicas), set()
             self._decisions.host_connected(replicas)
-            self._decisions.view.touched_all = True
+            self._decisions.view.all_dirty = True
             self._changed()
         if self._waiting_inventories and not self._previous_hosts_missing():
             waiting, self._waiting_inventories = self._waiting_inventories, {}

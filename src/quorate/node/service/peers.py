@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.core.authority.forced_epoch import on_older_timeline
-from quorate.core.network.discovery import metrics
+from quorate.core.network.discovery import network_metrics
 from quorate.core.quorum.recovery import working_members
 from quorate.model.nodes import NodeSpec
 from quorate.node.context import NodeContext
@@ -37,7 +37,7 @@ class PeerEndpoints:
         peers = channel.Peers(
             {spec.node: {n: a for n, a in spec.addresses.items() if n not in quiet} for spec in nodes},
             {spec.node: spec.fabric_address for spec in nodes},
-            metrics(view),
+            network_metrics(view),
             context.saved_cluster.cluster.route_history_length,
         )
         if peers != self._last_sent and context.connected:

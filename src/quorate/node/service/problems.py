@@ -9,7 +9,7 @@ from quorate.control.queries.stale_data import force_quorum_remedy, store_outage
 from quorate.core.explain.remedies import step_to_install
 from quorate.core.membership.versions import functional_level, incompatibility
 from quorate.core.quorum.member_health import port_in_use_message
-from quorate.core.quorum.recovery import way_to_force
+from quorate.core.quorum.recovery import plan_force_quorum
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.configuration import QUORUM_VOTER
@@ -78,7 +78,7 @@ class NodeProblems(LocalValue):
         voters = frozenset(spec.node for spec in nodes if spec.votes)
         voters |= {QUORUM_VOTER} if context.quorum_spec.votes else set()
         remedy = store_outage_remedy(report, nodes, own, voters, lost=lost, runs=runs)
-        forcing = way_to_force(
+        forcing = plan_force_quorum(
             own.node,
             age.own_log,
             context.heard(),

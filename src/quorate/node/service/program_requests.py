@@ -119,7 +119,7 @@ class ProgramRequests:
         if self._locks.is_full(host, resource, name):
             return refusal(507, error("locks_too_many", most=MAX_LOCKS))
         view = self._context.view
-        holder = self._locks.take(host, resource, name, view.resources_of[view.resources[resource].record.group])
+        holder = self._locks.acquire(host, resource, name, view.resources_of[view.resources[resource].record.group])
         if holder == resource:
             return DONE
         return refusal(409, error("lock_taken", lock=name, resource=view.resource_name(view.resources[holder].record)))

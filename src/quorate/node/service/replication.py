@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.core.authority.forced_epoch import timeline_of
-from quorate.core.network.discovery import named_at_creation
+from quorate.core.network.discovery import initial_networks
 from quorate.model import keys
 from quorate.model.base import Damaged, decode, encode
 from quorate.model.membership import CoordinatorRecord
@@ -118,7 +118,7 @@ class Watcher:
         for spec in saved.nodes:
             writes.append(Put(f"{keys.SPEC_NODE}{spec.node}", encode(spec)))
             writes.append(Put(keys.name("node", spec.name), str(spec.node).encode()))
-        for network in named_at_creation(saved.cluster, {}).values():  # the very first status must show them
+        for network in initial_networks(saved.cluster, {}).values():  # the very first status must show them
             writes.append(Put(keys.SPEC_NETWORK + network.id, encode(network)))
             writes.append(Put(keys.name("network", network.name), network.id.encode()))
         writes += [Put(keys.USER + key, encode(user)) for key, user in saved.users.items()]

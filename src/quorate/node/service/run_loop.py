@@ -8,9 +8,9 @@ import math
 from collections.abc import Awaitable, Callable, Coroutine
 from contextvars import Context
 
-from quorate.core.authority.forced_epoch import is_abandoned
+from quorate.core.authority.forced_epoch import is_superseded
 from quorate.core.authority.messages import Order, Renewal, SuspendLimits
-from quorate.core.authority.step_context import Note
+from quorate.core.authority.step_context import RuleNote
 from quorate.core.group_run import BringOnline
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
@@ -144,7 +144,7 @@ class RunLoop:
         if self._tasks is None or self._stepping:
             return
         context = self._context
-        is_replaced = abandon_replaced_store(context) or is_abandoned(context.view.authority.epoch, context.heard())
+        is_replaced = abandon_replaced_store(context) or is_superseded(context.view.authority.epoch, context.heard())
         if is_replaced and not self._restarts:
             log.retry("replication", detail="quorum was forced on another node; a new daemon reads its data")
             self._restarts = True
@@ -174,7 +174,7 @@ class RunLoop:
                     case Settled(group=group, online=online):
                         with self._context.supervisor.contained("decision log"):
                             self._log.settled(group, online=online)
-                    case Note(rule=rule, branch=branch, node=node, detail=detail):
+                    case RuleNote(rule=rule, branch=branch, node=node, detail=detail):
                         with self._context.supervisor.contained("decision log"):
                             self._log.noted(rule, branch, node, detail)
                     case Decided(assignment=assignment):

@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 from quorate.core.authority.messages import Report
-from quorate.core.network.paths import has_healed
+from quorate.core.network.paths import has_path_recovered
 from quorate.model.base import LocalValue, replace
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member_health import MemberHealthTask
@@ -100,8 +100,8 @@ class SentinelMessages(LocalValue):
                     self.member_health.process(running.get("etcd", 0))
                     self.hosts.running(running)
                 case channel.Paths(paths=paths, duplicate_nodes=duplicate_nodes):
-                    self.context.view.stalled_services = message.stalled_services
-                    if has_healed(self.decisions.paths, paths):
+                    self.context.view.stalled_daemons = message.stalled_services
+                    if has_path_recovered(self.decisions.paths, paths):
                         self.hosts.announce_addresses()
                     self.decisions.paths_measured(paths, duplicate_nodes)
             self.run_loop.step()

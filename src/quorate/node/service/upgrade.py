@@ -12,7 +12,7 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from quorate.core.membership.upgrade_order import next_upgrade, open_upgrade
+from quorate.core.membership.upgrade_order import next_upgrade, pending_upgrade
 from quorate.core.membership.versions import incompatibility, software_of
 from quorate.files.path_rights import change_problem
 from quorate.model.base import Damaged, decode, replace
@@ -92,7 +92,7 @@ class UpgradeTask:
         while True:
             await context.stepped()
             self._report_replacement()
-            request = open_upgrade(context.view, context.node)
+            request = pending_upgrade(context.view, context.node)
             is_new = request not in {"", context.membership.software.upgrade}  # a result may not be recorded yet
             if is_new and context.cache_updated_at and next_upgrade(context.view) == context.node:
                 await self._carry_out(request)

@@ -15,7 +15,7 @@ from typing import Final
 
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.control.execution.secret_values import decrypt_secrets
-from quorate.core.alerts import AlertWatch, Phase, due_messages, surplus_alerts, with_result
+from quorate.core.alerts import AlertTracker, Phase, due_messages, surplus_alerts, with_result
 from quorate.core.authority.authority_view import Versioned
 from quorate.model import keys
 from quorate.model.alerts import Alert, AlertReceiver
@@ -68,7 +68,7 @@ class AlertTask:
         self._context, self._view, self._store = context, context.view, context.store
         self._sender, self._secret_keys = sender, secret_keys
         self._read_problems, self._entropy = read_problems, entropy
-        self._watch = AlertWatch()
+        self._watch = AlertTracker()
         self._seen_revision = 0
         self._next_look_s = self._quiet_until_s = 0.0
         self._busy = set[str]()
@@ -87,7 +87,7 @@ class AlertTask:
             while True:
                 await asyncio.sleep(TICK_S)
                 if not self._context.leads() or not (self._view.alert_receivers or self._view.alerts):
-                    self._watch = AlertWatch()
+                    self._watch = AlertTracker()
                     self._results.clear()
                     self.cannot_record = False
                     continue
@@ -102,7 +102,7 @@ class AlertTask:
     async def look(self, now_s: float) -> bool:
         """Record the alerts that have begun or ended. Return True if there are any. Raises StoreError."""
         revision = self._view.position.revision
-        is_quiet = revision == self._seen_revision and not self._watch.waits and now_s < self._quiet_until_s
+        is_quiet = revision == self._seen_revision and not self._watch.has_pending and now_s < self._quiet_until_s
         if (is_quiet and not self.cannot_record) or now_s < self._next_look_s:
             return False
         try:

@@ -12,7 +12,7 @@ from functools import partial
 from typing import Final
 
 from quorate.control.local_time import month_at, zone_of
-from quorate.core.incidents.availability import SEEN_INTERVAL_S, changed_records, note_lost_majority
+from quorate.core.incidents.availability import ALIVE_INTERVAL_S, changed_records, record_quorum_loss
 from quorate.core.incidents.interruptions import InterruptionRecorder
 from quorate.model import keys
 from quorate.model.availability import GroupAvailability, LastCoordinator
@@ -67,7 +67,7 @@ class AvailabilityTask:
         made = changed_records(self._view, self.recorder, self._known, wall_s, month_of)
         writes = list[Write]()
         stopping = all(self._view.node_intent(node).stopping for node in self._view.authority.up())
-        if made or stopping != self._last.stopping or not 0 <= wall_s - self._last.at_s < SEEN_INTERVAL_S:
+        if made or stopping != self._last.stopping or not 0 <= wall_s - self._last.at_s < ALIVE_INTERVAL_S:
             self._last = LastCoordinator(at_s=wall_s, stopping=stopping)
             writes.append(Put(keys.LAST_COORDINATOR, encode(self._last)))
         for group, record in made.items():
@@ -95,4 +95,4 @@ class AvailabilityTask:
                     self._known[group] = decode(item.value, GroupAvailability, item.key)
             except Damaged as damaged:
                 log.info("availability", detail=f"a damaged record is replaced: {damaged}")
-        note_lost_majority(self._view, self.recorder, self._known, last, wall_s)
+        record_quorum_loss(self._view, self.recorder, self._known, last, wall_s)

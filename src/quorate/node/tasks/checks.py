@@ -7,7 +7,7 @@ import contextlib
 from typing import Final
 
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.check_judge import CheckJudge
+from quorate.core.check_judge import CheckEvaluator
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.checks import CheckReport, CheckSpec
@@ -28,7 +28,7 @@ class CheckTask:
     def __init__(self, context: NodeContext) -> None:
         self._context = context
         self._wake = Wake((keys.SPEC_CHECK, keys.MEMBER), CLEAN_UP_S)
-        self._judges: dict[CheckJudge, asyncio.Event] = {}
+        self._judges: dict[CheckEvaluator, asyncio.Event] = {}
         """The running checks, each with the event that triggers it early."""
 
     def changed(self, batch: WatchBatch | None) -> None:
@@ -56,16 +56,16 @@ class CheckTask:
 
     async def _repeat(self, known: Versioned[CheckSpec], incarnation: str) -> None:
         context, spec, loop = self._context, known.record, asyncio.get_running_loop()
-        judge, targets = CheckJudge(context.view, spec, context.node, incarnation), CheckTargets(spec)
+        judge, targets = CheckEvaluator(context.view, spec, context.node, incarnation), CheckTargets(spec)
         triggered = self._judges[judge] = asyncio.Event()
         logged = ""
         try:
             while True:
                 next_s = loop.time() + spec.interval_ms / 1000
-                judge.begin_try()
+                judge.begin_attempt()
                 triggered.clear()
-                judge.end_try(await targets.try_once(), loop.time(), context.wall_time_s())
-                if (result := judge.news()) is not None:
+                judge.end_attempt(await targets.try_once(), loop.time(), context.wall_time_s())
+                if (result := judge.report_to_write()) is not None:
                     if result.state != logged:
                         logged = result.state
                         log.info(f"check {logged}", check=spec.name, detail=result.problem)

@@ -15,10 +15,10 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.drills import (
     DrillOutcome,
     active_drill,
-    drained,
+    drain_intent,
     drill_outcome,
     drill_violations,
-    resumed,
+    resume_intent,
     scheduled_node,
     with_result,
 )
@@ -102,13 +102,13 @@ class DrillTask:
         if member is None:
             return  # the node was evicted meanwhile, so the next step refuses the drill
         begun = replace(drill, state="running", began_s=wall_s, incarnation=member.record.incarnation)
-        intent = drained(self._view.node_intent(drill.node), drill, wall_s) if drill.kind == "drain" else None
+        intent = drain_intent(self._view.node_intent(drill.node), drill, wall_s) if drill.kind == "drain" else None
         if await self._write(known, begun, intent):
             log.info("drill", detail=f"drill {drill.id} begins: {drill.kind}")
 
     async def _end(self, drill: Drill, ending: DrillOutcome, wall_s: float) -> None:
         ended = with_result(self._view, drill, ending, self._recorder.ended, wall_s)
-        intent = resumed(self._view.node_intent(drill.node), drill)
+        intent = resume_intent(self._view.node_intent(drill.node), drill)
         if await self._write(self._view.drills[drill.id], ended, intent):
             log.info("drill", detail=f"drill {drill.id} has ended: {ending.state} {ending.why}".strip())
 

@@ -10,7 +10,7 @@ from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Member
-from quorate.core.membership.eviction_steps import Commit, EvictionWait, next_eviction_step
+from quorate.core.membership.eviction_steps import EvictionCommit, EvictionWait, next_eviction_step
 from quorate.model import keys
 from quorate.model.messages.message import with_kind
 from quorate.node.context import NodeContext
@@ -74,7 +74,7 @@ class EvictionTask:
             case EvictionWait(why=why):
                 if why:
                     log.retry("eviction", detail=why)
-            case Commit(guards=guards, writes=writes, removes=removes):
+            case EvictionCommit(guards=guards, writes=writes, removes=removes):
                 committed = await self._store.commit(guards, writes)
                 if removes and committed.succeeded:
                     self._sweeps = SWEEPS

@@ -17,16 +17,16 @@ from typing import Final
 
 from quorate.control.execution.secret_values import decrypt_secrets
 from quorate.core.fencing.targets import (
-    Level,
-    Target,
-    action_in,
-    agent_inputs,
+    FenceLevel,
+    FenceTarget,
+    agent_parameters,
     attempt_transaction,
+    fence_action,
+    fence_levels,
+    fence_targets,
     fencing_transaction,
     is_still_target,
     is_unchanged,
-    levels_of,
-    targets,
     wait_before_fencing_s,
 )
 from quorate.core.reasons import node_name
@@ -65,9 +65,9 @@ class FencingTask:
         self._agents = agents
         self._secret_keys = secret_keys
         self._now = now
-        self._seen_at: dict[Target, float] = {}
+        self._seen_at: dict[FenceTarget, float] = {}
         """For each node that must be fenced: when this node first knew that, in seconds since boot."""
-        self._begun: set[Target] = set()
+        self._begun: set[FenceTarget] = set()
         self._unrecorded: list[tuple[int, FenceAttempt]] = []
         """Successful calls of fence agents that are not yet recorded in the fenced node's history."""
 
@@ -86,9 +86,9 @@ class FencingTask:
                     tasks.create_task(fencing, name=f"fencing of node {target.node}")
                 await self._context.stepped()
 
-    def _due(self) -> tuple[Target, ...]:
+    def _due(self) -> tuple[FenceTarget, ...]:
         """Return the nodes to fence now. Each returned node has had enough time to show that it runs."""
-        now, found = self._now(), targets(self._view, self._context.node, leads=self._context.leads())
+        now, found = self._now(), fence_targets(self._view, self._context.node, leads=self._context.leads())
         self._seen_at = {target: self._seen_at.get(target, now) for target in found}
         return tuple(
             target
@@ -100,19 +100,19 @@ class FencingTask:
             and (now - since >= SELF_FENCE_GRACE_S or not self._is_self_fencing(target))
         )
 
-    def _is_self_fencing(self, target: Target) -> bool:
+    def _is_self_fencing(self, target: FenceTarget) -> bool:
         """Return True if the node's heartbeats say that it is stopping its resources."""
         peer = (target.node, target.incarnation)
         return any(one.peer == peer and not (one.up or one.silent) for one in self._context.heard())
 
-    def _runs_again(self, target: Target) -> bool:
+    def _runs_again(self, target: FenceTarget) -> bool:
         """Return True if heartbeats come from a later incarnation of the node, as after a power cut of all nodes."""
         return any(
             one.peer.node == target.node and one.peer.incarnation != target.incarnation and not one.silent
             for one in self._context.heard()
         )
 
-    async def fence(self, target: Target) -> bool:
+    async def fence(self, target: FenceTarget) -> bool:
         """Fence the node. Return True if the fence devices of one level confirmed that it is off."""
         done = await self._try_levels(target)
         while self._unrecorded:
@@ -122,9 +122,9 @@ class FencingTask:
             self._begun.discard(target)  # try again as long as a group waits for the proof
         return done
 
-    async def _try_levels(self, target: Target) -> bool:
+    async def _try_levels(self, target: FenceTarget) -> bool:
         """Try one level of fence devices after the other. Return True if one level succeeded."""
-        for level in levels_of(self._view, target.node):
+        for level in fence_levels(self._view, target.node):
             if await self._try_level(target, level):
                 by = " and ".join(device.name for device in level)
                 await self._record_proof(target, by)
@@ -141,7 +141,7 @@ class FencingTask:
         log.info("fencing", detail=f"no fence device confirmed that {with_kind(name)} is off; {rest}")
         return False
 
-    async def _try_level(self, target: Target, level: Level) -> bool:
+    async def _try_level(self, target: FenceTarget, level: FenceLevel) -> bool:
         """Call the fence devices of one level one after the other. Return True if all these devices succeeded."""
         for device in level:
             if device.delay_ms:
@@ -149,13 +149,13 @@ class FencingTask:
             for _ in range(1 + device.retries):
                 if not await self._must_still_be_fenced(target):
                     return False
-                if await self._call(target, device, action_in(level, device)):
+                if await self._call(target, device, fence_action(level, device)):
                     break
             else:
                 return False
         return True
 
-    async def _must_still_be_fenced(self, target: Target) -> bool:
+    async def _must_still_be_fenced(self, target: FenceTarget) -> bool:
         """Return True if the store still says what made the node a target.
 
         The cache is not enough: after a stall it is stale, and this node could fence one that came back long ago.
@@ -169,7 +169,7 @@ class FencingTask:
             return False
         return record is not None and is_unchanged(record, target)
 
-    async def _call(self, target: Target, device: FenceDevice, action: FenceAction) -> bool:
+    async def _call(self, target: FenceTarget, device: FenceDevice, action: FenceAction) -> bool:
         name = node_name(self._view, target.node)
         at, began = self._context.wall_time(), self._now()
         try:
@@ -177,7 +177,7 @@ class FencingTask:
         except CannotOpen as problem:
             result = AgentResult(None, str(problem))
         else:
-            inputs = agent_inputs(device, secrets, target.node, name, action)
+            inputs = agent_parameters(device, secrets, target.node, name, action)
             result = await self._agents.call(device.agent, inputs, float(device.timeout_s))
         succeeded = result.status == 0
         attempt = FenceAttempt(
@@ -195,7 +195,7 @@ class FencingTask:
             await self._record_attempt(target.node, attempt)
         return succeeded
 
-    async def _record_proof(self, target: Target, by: str) -> None:
+    async def _record_proof(self, target: FenceTarget, by: str) -> None:
         """Record that a node is off, and try again until the write succeeds, because groups may wait for this proof."""
         while (decided := fencing_transaction(self._view, target, by, self._context.wall_time()))[1]:
             try:

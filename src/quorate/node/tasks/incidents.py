@@ -69,7 +69,7 @@ class IncidentTask:
 
     def _is_busy(self) -> bool:
         recorders = (self._recorder, self._moves)
-        return any(recorder.under_way or recorder.ended for recorder in recorders)
+        return any(recorder.in_progress or recorder.ended for recorder in recorders)
 
     def _update(self, changed: Collection[str] | None) -> None:
         with self._context.supervisor.contained("incidents"):  # what has ended is still recorded

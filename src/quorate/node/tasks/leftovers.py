@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from quorate.core.leftovers import resources_to_search
+from quorate.core.leftovers import resources_to_probe
 from quorate.files.start_notes import noted_resources
 from quorate.model import keys
 from quorate.node.context import NodeContext
@@ -56,7 +56,7 @@ class LeftoverTask:
         noted = await in_thread(noted_resources, context.file_paths.start_notes)
 
         def wanted() -> dict[str, bool]:
-            return resources_to_search(context.view, context.node, noted, context.wall_time_s())
+            return resources_to_probe(context.view, context.node, noted, context.wall_time_s())
 
         for resource, may_stop in (due := wanted()).items():
             key = (context.membership.incarnation, resource, may_stop)

@@ -16,7 +16,7 @@ from quorate.adapters.sealing import Keyring
 from quorate.control.local_time import format_moment
 from quorate.control.queries.stale_data import STALE_AFTER_S, STORE_OUTAGE_CODES
 from quorate.core.alerts import Phase, alert_of, with_result
-from quorate.core.local_alerts import START_HOLD_S, LocalAlerts, has_coordinator, is_sender, own_side
+from quorate.core.local_alerts import START_HOLD_S, LocalAlerts, describe_local_state, has_coordinator, is_sender
 from quorate.model import keys
 from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.base import Damaged, decode, encode, replace
@@ -78,12 +78,12 @@ class LocalAlertTask:
             return
         context, wall_s, was_open = self._context, self._context.wall_time_s(), self._state.is_open
         may_send = now_s - self._started_s >= START_HOLD_S and (
-            context.leads() or is_sender(context.node, context.heard(), context.view.stalled_services)
+            context.leads() or is_sender(context.node, context.heard(), context.view.stalled_daemons)
         )
         if trouble := self._trouble():
-            self._state = self._state.in_trouble(now_s, partial(self._alert, trouble, now_s), may_send=may_send)
+            self._state = self._state.on_problem(now_s, partial(self._alert, trouble, now_s), may_send=may_send)
         else:
-            self._state = self._state.healthy(now_s, wall_s)
+            self._state = self._state.on_healthy(now_s, wall_s)
         if self._state.is_open != was_open:
             log.warning("alert", detail=f"{'ended' if was_open else 'error'}: {self._state.alerts[-1].what}")
         self._sending = {name: task for name, task in self._sending.items() if not task.done()}
@@ -109,7 +109,9 @@ class LocalAlertTask:
             errors = (one for one in self._causes() if one.severity is Severity.ERROR)
             cause = min(errors, key=lambda one: one.code not in STORE_OUTAGE_CODES, default=None)
         others = [spec for spec in context.nodes() if spec.node != context.node]
-        details = own_side(context.view, others, context.report, now_s) if context.report is not None else []
+        details = (
+            describe_local_state(context.view, others, context.report, now_s) if context.report is not None else []
+        )
         if cause is not None and cause.code not in STORE_OUTAGE_CODES:
             details.append(cause.what)
         problem = error(

@@ -20,7 +20,7 @@ from quorate.adapters.kernel.interfaces import (
     has_strict_rp_filter,
     links_and_addresses,
 )
-from quorate.core.network.discovery import Findings, discover, is_other_machine, reportable
+from quorate.core.network.discovery import DiscoveryResult, discover, is_other_machine, reportable_adapters
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.records import Absent, Guard, Put, Unchanged, WatchBatch, Write, guard
@@ -106,7 +106,7 @@ class NetworkTask:
         if found is not None:  # otherwise the kernel does not report the interfaces
             self._own_addresses = frozenset((one.interface_index, one.address) for one in found[1])
             key, known = keys.status(context.node, "adapters"), view.adapters.get(context.node)
-            reported = reportable(view, _interfaces(*found))
+            reported = reportable_adapters(view, _interfaces(*found))
             changed_at_s = known.record.other_machine_at_s if known is not None else 0.0
             if known is not None and is_other_machine(known.record.adapters, reported):
                 changed_at_s = context.wall_time_s()
@@ -139,7 +139,7 @@ class NetworkTask:
         key = keys.member(context.node)
         return Unchanged(keys.join(context.node), join.revision), guard(key, me)
 
-    async def _record(self, findings: Findings) -> bool:
+    async def _record(self, findings: DiscoveryResult) -> bool:
         """As coordinator, write the network and node records that follow from all nodes' status.
 
         Return False if the write must be retried.

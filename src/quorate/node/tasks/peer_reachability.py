@@ -12,7 +12,7 @@ from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError, NoResponse, NotSent
 from quorate.core.cluster_view import ClusterView
-from quorate.core.network.blocked_heartbeats import BlockedPairTimers, paths_turn_s
+from quorate.core.network.blocked_heartbeats import BlockedPairTimers, path_report_delay_s
 from quorate.model.problems import Problem, error
 from quorate.node.context import NodeContext
 from quorate.runtime.clock import boot_time_s
@@ -64,8 +64,8 @@ class PeerReachabilityTask:
     async def look(self) -> None:
         """Check the other nodes once, and put the results in the cache."""
         view, timings = self._view, self._context.timings
-        last_turn_s = paths_turn_s(view, max(view.nodes, default=0), timings)
-        view.blocked_pairs = self._silence.look(
+        last_turn_s = path_report_delay_s(view, max(view.nodes, default=0), timings)
+        view.blocked_pairs = self._silence.update(
             view, boot_time_s(), timings.takeover_bound_s + last_turn_s + STATUS_DELAY_S
         )
         nodes = sorted(view.authority.voters & view.authority.joins.keys() - view.authority.up().keys())

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from quorate.core.history_retention import Entry, records_to_delete, tokens_to_delete
+from quorate.core.history_retention import HistoryRef, records_to_delete, tokens_to_delete
 from quorate.model import keys
 from quorate.model.base import Damaged, decode, encode
 from quorate.model.enrolment import TokenRecord
@@ -55,7 +55,7 @@ class RetentionTask:
         snapshot = await self._store.read(prefixes=(keys.AUDIT, keys.TOKEN), timeout_s=READ_TIMEOUT_S)
         deletable = records_to_delete(
             (
-                Entry(item.key.removeprefix(keys.AUDIT), item.mod_revision)
+                HistoryRef(item.key.removeprefix(keys.AUDIT), item.mod_revision)
                 for item in snapshot.items
                 if item.key.startswith(keys.AUDIT)
             ),

@@ -51,7 +51,7 @@ class TypeReportTask:
             if view.cluster is None:
                 continue  # the store has not been read yet, so every file would seem obsolete
             registered = {name: known.record for name, known in view.registered_types.items()}
-            damaged = [key.removeprefix(keys.SPEC_TYPE) for key in view.damaged if key.startswith(keys.SPEC_TYPE)]
+            damaged = [key.removeprefix(keys.SPEC_TYPE) for key in view.corrupt if key.startswith(keys.SPEC_TYPE)]
             # This does not wait for the admission, so that a node which comes back starts the newest code.
             not_stored = await in_thread(store_types, self._context.file_paths.registered_types, registered, damaged)
             if not self._context.is_up():

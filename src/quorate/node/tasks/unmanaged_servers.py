@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.core.leftovers import is_in_maintenance
-from quorate.core.unmanaged import Action, LeaseState, machine_action, server_problems, servers_report
+from quorate.core.unmanaged import Action, LeaseState, server_problems, servers_report, vm_action
 from quorate.files.processes import send_signal
 from quorate.model import keys
 from quorate.model.base import Damaged, Value, decode, encode, replace
@@ -150,7 +150,7 @@ class UnmanagedServerTask:
         if watch.key.type == MACHINE_TYPE:
             view, node, is_guarded = self._context.view, self._context.node, resource in self._guarded
             may_stop = watch.may_stop and (lease == "missing" or now_s >= self._allowed_until_s[resource])
-            action = machine_action(view, resource, node, may_stop=may_stop, lease=lease, is_guarded=is_guarded)
+            action = vm_action(view, resource, node, may_stop=may_stop, lease=lease, is_guarded=is_guarded)
         is_rival = watch.has_data_of(found) and not found.is_standby
         shown = UnmanagedServer(
             resource=watch.name,

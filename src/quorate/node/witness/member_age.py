@@ -17,7 +17,7 @@ from quorate.adapters.etcd.errors import EtcdError
 from quorate.api.forwarding import Forwarder
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.core.authority.messages import Heard, Peer
-from quorate.core.quorum.member_age import StartDecision, has_to_stop, lacks_own_entries, may_start
+from quorate.core.quorum.member_age import StartDecision, decide_start, detect_local_rollback, reason_to_stop
 from quorate.model.base import Damaged, decode, encode
 from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.quorum.member_log import MemberLog
@@ -46,11 +46,11 @@ class WitnessMemberAge:
 
         `waited_s` is the time since a node first needed the member.
         """
-        older = lacks_own_entries(own, await self._seen.newest(own, note=False), QUORUM_VOTER)
+        older = detect_local_rollback(own, await self._seen.newest(own, note=False), QUORUM_VOTER)
         if older is not None:
             return older
         heard = await self._query_all(own, nodes, in_use=False)
-        return may_start(own, heard, {}, [node.node for node in nodes], waited_s)
+        return decide_start(own, heard, {}, [node.node for node in nodes], waited_s)
 
     async def report_regularly(
         self, endpoint: str, nodes: Callable[[], tuple[WitnessedNode, ...]], stop: Callable[[], None]
@@ -79,7 +79,7 @@ class WitnessMemberAge:
         """
         await self._seen.newest(log, note=True)
         heard = await self._query_all(log, nodes, in_use=True)
-        return has_to_stop(log, heard, len(nodes) + 1, led=led) is None
+        return reason_to_stop(log, heard, len(nodes) + 1, led=led) is None
 
     async def _query_all(self, log: MemberLog, nodes: tuple[WitnessedNode, ...], *, in_use: bool) -> list[Heard]:
         """Send the log position to all nodes. Return what the responding ones have seen, as if from heartbeats."""

@@ -37,7 +37,7 @@ from quorate.client.first_request import post_once
 from quorate.client.known_servers import KnownServers
 from quorate.control.nodes.join_witness import witnessed_node
 from quorate.core.authority.timings import PROFILES
-from quorate.core.membership.etcd_versions import step_problems
+from quorate.core.membership.etcd_versions import version_change_problems
 from quorate.core.quorum.member_age import OlderLog
 from quorate.core.quorum.witness_host import (
     CreateMember,
@@ -240,7 +240,7 @@ class WitnessedCluster:
         """Run the etcd member until it exits or the task is cancelled."""
         binary = etcd_binary(self._etcd)
         version = await in_thread(version_of, binary)
-        for problem in step_problems(self._record.etcd, self._record.name, version):
+        for problem in version_change_problems(self._record.etcd, self._record.name, version):
             self._log_once(f"{problem.what}; {problem.remedy}")
             async with self._status_server("waiting"):
                 return await asyncio.sleep(CHECK_INTERVAL_S)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 
-from quorate.core.authority.lease import Effect, Lease, LeaseMoved, Phase, Resume
+from quorate.core.authority.lease import Effect, Lease, LeaseExtended, Phase, Resume
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer, Renewal
 from quorate.core.network.sessions import Envelope, PeerSessions, Receipt, SenderIdentity
 from quorate.node.sentinel.loop import LoopState, SentinelLoop
@@ -20,8 +20,8 @@ class LeaseFromReceipt(Lease):
         return super().renew(replace(renewal, since=now), now)
 
     @override
-    def acknowledged(self, ack: Acknowledgement, now: float) -> tuple[Effect, ...]:
-        return super().acknowledged(replace(ack, sent_at=now), now)
+    def handle_acknowledgement(self, ack: Acknowledgement, now: float) -> tuple[Effect, ...]:
+        return super().handle_acknowledgement(replace(ack, sent_at=now), now)
 
 
 class AcknowledgesWithoutAuthority(Lease):
@@ -75,7 +75,7 @@ class ComparesClocks(PeerSessions):
         self._differences: dict[int, float] = {}
 
     @override
-    def heartbeat(
+    def check_heartbeat(
         self,
         envelope: Envelope,
         node: int,
@@ -86,7 +86,7 @@ class ComparesClocks(PeerSessions):
         suspicion_s: float,
     ) -> Receipt:
         first = self._differences.setdefault(envelope.session, now - sent_at)
-        receipt = super().heartbeat(envelope, node, sender_identity, sent_at, network, now, suspicion_s)
+        receipt = super().check_heartbeat(envelope, node, sender_identity, sent_at, network, now, suspicion_s)
         return (
             receipt
             if abs(now - sent_at - first) <= suspicion_s
@@ -102,7 +102,7 @@ class FirstContactReplaces(PeerSessions):
         self._replaced: set[int] = set()
 
     @override
-    def heartbeat(
+    def check_heartbeat(
         self,
         envelope: Envelope,
         node: int,
@@ -118,7 +118,7 @@ class FirstContactReplaces(PeerSessions):
         first = envelope.to_session == 0 and envelope.session != current
         if first:
             envelope = envelope._replace(to_session=self.own, echo_sent_at=now)
-        receipt = super().heartbeat(
+        receipt = super().check_heartbeat(
             envelope, node, SenderIdentity(sender_identity.incarnation, ""), sent_at, network, now, suspicion_s
         )
         if self.current(node) != current:
@@ -142,7 +142,7 @@ class LeaseFromNextProgram(SentinelLoop):
     def resume(self, state: LoopState, now: float) -> None:
         super().resume(state, now)
         self.lease.lease_until = now + self.timings.lease_s
-        self._outputs.append(LeaseMoved(self.lease.order.incarnation, self.lease.lease_until, self.lease.ending_s))
+        self._outputs.append(LeaseExtended(self.lease.order.incarnation, self.lease.lease_until, self.lease.ending_s))
 
 
 class ConfirmsWhileSuspended(SentinelLoop):

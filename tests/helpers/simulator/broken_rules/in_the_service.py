@@ -13,9 +13,9 @@ from quorate.core.authority.connectivity import Remedy, Resign
 from quorate.core.authority.coordinator_handover import Handover
 from quorate.core.authority.failure_detection import Suspicion, Suspicions
 from quorate.core.authority.lease_change import LeaseChange
-from quorate.core.authority.membership import Membership, Step
+from quorate.core.authority.membership import Membership, MembershipStep
 from quorate.core.authority.messages import Peer, Renewal, Report
-from quorate.core.authority.patience import Patience
+from quorate.core.authority.patience import SuspicionDelay
 from quorate.core.authority.step_context import CommitRequest, Outcome, Request, Responded, StepContext
 from quorate.core.authority.timings import LeaseTimes
 from quorate.model import keys
@@ -36,7 +36,9 @@ class RenewsWhileSuspected(Membership):
     """Broken rule: a suspected node renews its lease by reading the database, without clearing the suspicion."""
 
     @override
-    def step(self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]) -> Step:
+    def step(
+        self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]
+    ) -> MembershipStep:
         known = view.members.get(self.node)
         if known is not None:
             view.members[self.node] = Versioned(_unsuspected(known.record), known.revision)
@@ -79,8 +81,8 @@ class KeepsRoleAfterRelease(Membership):
     """Broken rule: the service continues to act as coordinator after its sentinel has released the role."""
 
     @override
-    def leads(self, view: AuthorityView, report: Report) -> bool:
-        return super().leads(view, dataclasses.replace(report, released_epoch=0))
+    def is_coordinator(self, view: AuthorityView, report: Report) -> bool:
+        return super().is_coordinator(view, dataclasses.replace(report, released_epoch=0))
 
 
 # -------------------------------------------------------------------- other nodes
@@ -108,7 +110,9 @@ class IgnoresExpulsionLimit(Membership):
     """Broken rule: nodes are declared down however many were declared down recently."""
 
     @override
-    def step(self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]) -> Step:
+    def step(
+        self, now: float, view: AuthorityView, report: Report, busy: frozenset[purposes.Purpose]
+    ) -> MembershipStep:
         view.expulsions_left = None
         return super().step(now, view, report, busy)
 
@@ -127,11 +131,11 @@ class AcknowledgesTooEarly(Suspicions):
     """Broken rule: a node that is heard again is acknowledged, although the request to declare it down was sent."""
 
     @override
-    def forget_heard(self, context: StepContext, silent: frozenset[Peer]) -> None:
+    def drop_obsolete(self, context: StepContext, silent: frozenset[Peer]) -> None:
         for peer, suspicion in self.by_peer.items():
             if peer not in silent and not context.has_confirmed_end(peer):
                 suspicion.declaration_sent = False
-        super().forget_heard(context, silent)
+        super().drop_obsolete(context, silent)
 
 
 class AdmitsUncounted(Admissions):
@@ -147,7 +151,7 @@ class FormsRegardless(Formation):
 
     @staticmethod
     @override
-    def _allowed(context: StepContext, old: Versioned[MemberRecord] | None) -> str:
+    def _forming_condition(context: StepContext, old: Versioned[MemberRecord] | None) -> str:
         return "regardless"
 
     @override
@@ -245,7 +249,7 @@ class VotesWithOldDisk(MemberDisk):
 # -------------------------------------------------------------------- silences and changes of the lease
 
 
-class WaitsForNobody(Patience):
+class WaitsForNobody(SuspicionDelay):
     """Broken rule: a node that has a majority again suspects the nodes whose links have not returned yet."""
 
     @override
@@ -281,7 +285,7 @@ class WaitsForOwnLease(Suspicions):
         )
 
 
-class TakesHeardForWorking(Patience):
+class TakesHeardForWorking(SuspicionDelay):
     """Never suspects a node that sends heartbeats, although its lease is over for good."""
 
     @override

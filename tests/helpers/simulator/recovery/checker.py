@@ -16,10 +16,10 @@ from quorate.control.groups.group import start_group
 from quorate.control.groups.move import move_group
 from quorate.control.nodes.confirm_off import confirm_off
 from quorate.control.queries.status import cluster_status
-from quorate.core.alerts import START_HOLD_S, AlertWatch
-from quorate.core.authority.patience import LONGEST_PAUSE_S
+from quorate.core.alerts import START_HOLD_S, AlertTracker
+from quorate.core.authority.patience import MAX_SUSPICION_DELAY_S
 from quorate.core.cluster_view import ClusterView
-from quorate.core.fencing.watchdog_proof import timeout_of
+from quorate.core.fencing.watchdog_proof import watchdog_timeout_s
 from quorate.model.alerts import Alert
 from quorate.schema.groups import MoveRequest
 from quorate.schema.nodes import ConfirmOffRequest
@@ -43,7 +43,7 @@ class RecoveryChecker:
 
     def __init__(self, site: Site) -> None:
         self._site = site
-        self._alerts = AlertWatch()
+        self._alerts = AlertTracker()
         self._wrong_since: dict[tuple[int, str], float] = {}
         self._commands = 0
         self._has_failed = self._has_waited = False
@@ -98,7 +98,7 @@ class RecoveryChecker:
         if known is None:
             return False
         owner = nodes[known.record.owner]
-        has_watchdog = timeout_of(view, known.record.owner, known.record.incarnation) > 0
+        has_watchdog = watchdog_timeout_s(view, known.record.owner, known.record.incarnation) > 0
         lacks_proof = spec.required_proof != "lease" and not has_watchdog
         is_lost = not owner.powered or bool(owner.host.leftovers)
         return (
@@ -122,7 +122,9 @@ class RecoveryChecker:
 
     def _membership_s(self) -> float:
         options = self._site.options
-        return options.recovery_timeout_s + LONGEST_PAUSE_S + (options.watchdog_s and options.watchdog_s + RESET_S)
+        return (
+            options.recovery_timeout_s + MAX_SUSPICION_DELAY_S + (options.watchdog_s and options.watchdog_s + RESET_S)
+        )
 
     def _bound_s(self, view: ClusterView, down: list[str]) -> float:
         nodes = self._site.nodes.values()
@@ -146,7 +148,7 @@ class RecoveryChecker:
                 if self._serves(group) or state_of_group(loop.view, group) != "online":
                     continue
                 since_s = wrong[number, group] = self._wrong_since.get((number, group), site.now)
-                owners = (loop.view.assignments[own].record.owner for own in loop.view.running_as(group))
+                owners = (loop.view.assignments[own].record.owner for own in loop.view.assigned_ids(group))
                 is_heard = all(owner in site.daemons() for owner in owners)
                 if not is_heard:
                     wrong[number, group] = max(since_s, min(site.now, self._began_s + self._membership_s()))
@@ -181,7 +183,7 @@ class RecoveryChecker:
         due = self._alerts.update(reader.view, cluster_status(reader).problems, reader.wall_s, str)
         if not any(self._run(reader, alert) for alert in due if alert.severity == "error"):
             return False
-        self._alerts, self._commands, self._began_s = AlertWatch(), self._commands + 1, self._site.now
+        self._alerts, self._commands, self._began_s = AlertTracker(), self._commands + 1, self._site.now
         if self._commands > MAX_COMMANDS:
             raise Violation(f"no service: {MAX_COMMANDS} commands of the status have not helped")
         return True

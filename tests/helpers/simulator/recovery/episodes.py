@@ -10,7 +10,7 @@ import random
 import time
 from collections.abc import Callable
 
-from quorate.core.membership.quarantine import failures_of, quarantine
+from quorate.core.membership.quarantine import failures_of, quarantine_of
 from quorate.model import keys
 from quorate.model.base import replace
 from simulator.broken_rules.rules import BrokenRule
@@ -189,7 +189,7 @@ class Episodes:
             self._fault("kill_sentinel", node)
             site.wait(0.5)
             site.wait(3.0, site.is_at_rest)
-        site.counts[(0, "node in quarantine")] += bool(quarantine(site.records(), node.number, site.timeline.wall_s))
+        site.counts[(0, "node in quarantine")] += bool(quarantine_of(site.records(), node.number, site.timeline.wall_s))
 
     def _eviction(self) -> None:
         if len(self._nodes()) > self._site.options.voters and self._is_healthy():

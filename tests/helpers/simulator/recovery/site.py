@@ -11,8 +11,8 @@ from typing import Final
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.nodes.evict import evict_node
 from quorate.core.cluster_view import ClusterView
-from quorate.core.membership.eviction_steps import Commit, next_eviction_step
-from quorate.core.membership.quarantine import quarantine
+from quorate.core.membership.eviction_steps import EvictionCommit, next_eviction_step
+from quorate.core.membership.quarantine import quarantine_of
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace
 from quorate.model.problems import Problem, Refused
@@ -116,7 +116,7 @@ class Site(SimCluster):
             return
         self.shut_down(number)
         statuses = [item.key for item in self.engine.read(prefixes=[f"{keys.STATUS}{number}/"]).items]
-        while isinstance(step := next_eviction_step(self.records(), number, None, statuses, "", 0.0), Commit):
+        while isinstance(step := next_eviction_step(self.records(), number, None, statuses, "", 0.0), EvictionCommit):
             self.store.execute(step.guards, step.writes)
             self.counts[(0, "node evicted")] += step.removes
         self.evicted.add(number)
@@ -136,7 +136,7 @@ class Site(SimCluster):
                 if {"starting", "stopping"} & {*node.host.states.values()}:
                     return False
             elif node.powered and not node.host.leftovers:
-                is_kept_out = number in view.authority.joins and quarantine(view, number, self.timeline.wall_s)
+                is_kept_out = number in view.authority.joins and quarantine_of(view, number, self.timeline.wall_s)
                 if not is_kept_out:
                     return False
         return bool(self.checker.acting)

@@ -8,7 +8,14 @@ from dataclasses import dataclass, field
 from typing import Any, cast
 
 from quorate.core.replication import replica
-from quorate.core.replication.durability import InForce, Policy, UseSetting, WriteRecord, next_step, record_for_start
+from quorate.core.replication.durability import (
+    ActiveSetting,
+    DurabilityPolicy,
+    UseSetting,
+    WriteRecord,
+    next_durability_step,
+    record_for_start,
+)
 from quorate.files.drbd import Status
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
@@ -26,7 +33,7 @@ from simulator.replicated_disk.broken import Broken
 from simulator.replicated_disk.kernel import FakeDevice, Turn
 
 REPLICAS = {number: Replica(f"node{number}", f"192.0.2.{number}") for number in (1, 2)}
-POLICY = Policy()
+POLICY = DurabilityPolicy()
 
 
 @dataclass
@@ -116,7 +123,7 @@ class Node:
         self.close()
         self.incarnation += 1
         self.disk = disk_on(self.number, self.device, _Values(self), self._broken, file_system="ext4")
-        self.in_force: InForce | None = None
+        self.in_force: ActiveSetting | None = None
         self.takes_writes = self._is_not_followed = False
         self._step: object = None
         self.work = self._run()
@@ -198,7 +205,7 @@ class Node:
             self._is_complete = True
             first = ReplicationRecord(data="data", durability=(DurabilityRecord(primary=self.number),), generation=1)
             await self._write(seen, record, first)
-        elif replica.may_lead(self.number, record, status):
+        elif replica.may_promote(self.number, record, status):
             is_alone = self._is_not_followed or (status.is_exact and self.disk.must_start_alone())
             if (needed := record_for_start(record, POLICY, () if is_alone else REPLICAS)) != record:
                 await self._write(seen, record, needed)
@@ -217,9 +224,9 @@ class Node:
             raise
         if self._broken is Broken.SAME_POSITION:
             self.device.note = note
-        self.in_force, self.takes_writes = InForce(setting=setting, since=()), True
+        self.in_force, self.takes_writes = ActiveSetting(setting=setting, since=()), True
 
-    async def _lead(self, seen: Assignment, record: ReplicationRecord, in_force: InForce) -> None:
+    async def _lead(self, seen: Assignment, record: ReplicationRecord, in_force: ActiveSetting) -> None:
         self.takes_writes = seen.phase == "run"
         if not self.takes_writes and self.device.write is None:
             try:
@@ -230,12 +237,12 @@ class Node:
         found = await self.disk.followers()
         complete = {n for n, status in self.database.statuses.items() if status.complete and n not in record.incomplete}
         followers = {n: found[REPLICAS[n].node] for n in complete if REPLICAS[n].node in found}
-        match next_step(record, self.number, in_force, followers, None, POLICY, ()):
+        match next_durability_step(record, self.number, in_force, followers, None, POLICY, ()):
             case WriteRecord(record=changed):
                 await self._write(seen, record, changed)
             case UseSetting(setting=setting):
                 since = await self.disk.acknowledge_by(_names(setting), setting.copies)
-                self.in_force = InForce(setting=setting, since=since.order)
+                self.in_force = ActiveSetting(setting=setting, since=since.order)
             case None:
                 pass
 
@@ -248,9 +255,9 @@ class Node:
                 self._sealed = seen.number
                 await self.disk.stand_by(REPLICAS[primary])
                 self._step = step
-            case replica.NoteComplete(record=changed):
+            case replica.MarkComplete(record=changed):
                 await self._write(seen, record, changed)
-            case replica.NoteIncomplete(record=changed):
+            case replica.MarkIncomplete(record=changed):
                 await self._write(seen, record, changed)
                 await self._rebuild(seen)
             case replica.Rebuild():

@@ -11,11 +11,11 @@ import random
 from collections.abc import Callable
 
 from quorate.core.replication.choice import (
+    max_advanced,
     missing_reports,
-    newest,
     reported_positions,
     with_new_primary,
-    without_given_up,
+    without_discarded,
 )
 from quorate.model.resources.replication import DurabilityRecord, Setting
 from simulator.replicated_disk.broken import Broken
@@ -138,8 +138,8 @@ class World:
             if not missing_reports(record, positions) and (3 - now.owner in positions or not is_patient):
                 if len(positions) < 2 and self._chance.random() < 0.8:
                     return
-                positions = without_given_up(record, positions)
-                chosen = newest(positions, [now.to])
+                positions = without_discarded(record, positions)
+                chosen = max_advanced(positions, [now.to])
                 self.choices += 1
                 self.equal_starts += len(set(positions.values())) < len(positions)
                 database.record = with_new_primary(record, chosen, positions, POLICY)

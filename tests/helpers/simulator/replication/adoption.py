@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 from enum import Enum
 
-from quorate.core.replication.adoption import Adopt, adoption_of, adoption_step, identity, with_adoption
+from quorate.core.replication.adoption import Adopt, adoption_number, adoption_step, data_identity, with_adoption
 from quorate.model.base import replace
 from quorate.model.resources.replication import Adoption, ReplicaStatus, ReplicationRecord
 from quorate.model.resources.workload import Assignment
@@ -41,7 +41,7 @@ class AdoptingDatabase(ReplicatedDatabase):
 
     @property
     def _adoption(self) -> int:
-        return adoption_of(self.records.replication.data)
+        return adoption_number(self.records.replication.data)
 
     @override
     def _event(self) -> None:
@@ -67,7 +67,7 @@ class AdoptingDatabase(ReplicatedDatabase):
         if self.chance.random() < 0.3:
             name, log = "other", (Change(self.chance.randint(1, record.generation + 3), next(self._ids)),)
         in_archive = self.chance.choice([0, record.generation + 3])
-        self._named[adoption_of(made.data)] = name, log, in_archive
+        self._named[adoption_number(made.data)] = name, log, in_archive
         self._highest_generation = max(record.generation, in_archive, *position_of(log)[:1])
         self.acknowledged, self.accepted.number = set(), 0
         self._execute(({}, {"replication": made}))
@@ -110,17 +110,17 @@ class AdoptingDatabase(ReplicatedDatabase):
 
     def _adopt(self, node: Node, record: ReplicationRecord) -> None:
         disk, view, status = node.disk, node.view, self._status(node)
-        if self.fault is BrokenAdoption.OLDER_DECISION and adoption_of(status.data) > adoption_of(record.data):
+        if self.fault is BrokenAdoption.OLDER_DECISION and adoption_number(status.data) > adoption_number(record.data):
             status = replace(status, data="")
-        name, log, in_archive = self._named[adoption_of(record.data)]
+        name, log, in_archive = self._named[adoption_number(record.data)]
         known = replace(record, generation=0) if self.fault is BrokenAdoption.GENERATION_OF_THE_DATA else record
         used = 0 if self.fault is BrokenAdoption.GENERATION_OF_THE_CLUSTER else in_archive
         match adoption_step(known, view.assignment.number, status, view.statuses.get(f"{STATUS}{node.number}"), used):
             case Adopt(adoption=adoption):
-                if adoption < adoption_of(disk.data):
+                if adoption < adoption_number(disk.data):
                     raise Broke(f"node {node.number} has gone back to the data of an older decision")
                 node.primary, node.follows, node.fits = None, None, True
-                disk.log, disk.data, disk.complete = log, identity(name, adoption), True
+                disk.log, disk.data, disk.complete = log, data_identity(name, adoption), True
                 self._check_every_choice()
             case ReplicationRecord() as done:
                 self.counts["adopted"] += self._commit(view, ("assignment", "replication"), node, replication=done)
@@ -130,12 +130,12 @@ class AdoptingDatabase(ReplicatedDatabase):
     @override
     def _run_primary(self, node: Node, now: Assignment) -> None:
         """A node that has not read the decision yet believes that the group must stay stopped."""
-        if adoption_of(node.view.replication.data) == self._adoption or self.fault is BrokenAdoption.WHILE_RUNNING:
+        if adoption_number(node.view.replication.data) == self._adoption or self.fault is BrokenAdoption.WHILE_RUNNING:
             super()._run_primary(node, now)
 
     @override
     def _promote(self, node: Node, number: int, record: ReplicationRecord) -> None:
-        if self._adoption and adoption_of(record.data) == self._adoption:
+        if self._adoption and adoption_number(record.data) == self._adoption:
             _, log, _ = self._named[self._adoption]
             later = node.disk.log[len(log) :]
             if node.disk.log[: len(log)] != log or any(one.generation <= self._highest_generation for one in later):

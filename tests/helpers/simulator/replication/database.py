@@ -18,8 +18,23 @@ from copy import copy
 from itertools import combinations, count
 from typing import Any
 
-from quorate.core.replication.durability import InForce, Ordered, Policy, UseSetting, WriteRecord, next_step
-from quorate.core.replication.replica import Follow, NoteComplete, NoteIncomplete, Rebuild, Seal, may_lead, replica_step
+from quorate.core.replication.durability import (
+    ActiveSetting,
+    DurabilityPolicy,
+    PendingSetting,
+    UseSetting,
+    WriteRecord,
+    next_durability_step,
+)
+from quorate.core.replication.replica import (
+    Follow,
+    MarkComplete,
+    MarkIncomplete,
+    Rebuild,
+    Seal,
+    may_promote,
+    replica_step,
+)
 from quorate.model.base import replace
 from quorate.model.resources.replication import (
     DurabilityRecord,
@@ -64,7 +79,7 @@ class ReplicatedDatabase:
         """The records as they were before the newest assignment."""
         self.counts: Counter[str] = Counter()
         self._ids = count(1)
-        first, second = (draw_policy(self.chance, numbers) if has_policy else Policy() for _ in range(2))
+        first, second = (draw_policy(self.chance, numbers) if has_policy else DurabilityPolicy() for _ in range(2))
         self.policies, self._rules.policy = Policies(first, second, broken), first
         self._policy_changes_at = self.chance.randrange(2 * EVENTS) if has_policy else None
         if self.chance.random() < 0.8:
@@ -301,9 +316,9 @@ class ReplicatedDatabase:
                     node.follows = None
             case Follow(primary=primary, number=number):
                 disk.number, node.follows = number, (primary, number)
-            case NoteComplete(record=record):
+            case MarkComplete(record=record):
                 self._commit(view, ("replication",), node, replication=record)
-            case NoteIncomplete(record=record):
+            case MarkIncomplete(record=record):
                 if self._commit(view, ("replication",), node, replication=record):
                     disk.complete = False
             case Rebuild(primary=primary, number=number):
@@ -320,7 +335,7 @@ class ReplicatedDatabase:
         if node.primary is None or node.primary.number != now.number:
             if not record.data or (self.broken is Broken.CREATE_AGAIN and not disk.log):
                 self._create(node)
-            elif may_lead(node.number, record, self._status(node)) or self.broken is Broken.INCOMPLETE_COUNTS:
+            elif may_promote(node.number, record, self._status(node)) or self.broken is Broken.INCOMPLETE_COUNTS:
                 self._start(node, now.number, record)
             return
         primary = node.primary
@@ -330,13 +345,13 @@ class ReplicatedDatabase:
             if (self.nodes[other].follows == (node.number, now.number) or self._waits_for(primary, other))
             and other not in record.incomplete
         }
-        ordered = Ordered(setting=primary.ordered) if primary.ordered is not None else None
+        ordered = PendingSetting(setting=primary.ordered) if primary.ordered is not None else None
         ordered = None if self.broken is Broken.FORGOTTEN_ORDER else ordered
         needing_copy = {other for other, status in view.statuses_by_node().items() if status.needs_rebuild(record.data)}
         leaving = self.nodes.keys() - followers if self.broken is Broken.ABSENT_MEMBER_RELEASED else needing_copy
         leaving = set() if self.broken is Broken.MEMBER_NEVER_RELEASED else leaving
         policy = self.policies.of(node.number)
-        match next_step(record, node.number, primary.in_force, followers, ordered, policy, leaving):
+        match next_durability_step(record, node.number, primary.in_force, followers, ordered, policy, leaving):
             case WriteRecord(record=changed):
                 self.policies.check_release(record, changed, is_needed=bool(needing_copy))
                 if self.broken is Broken.RECORD_LATER:
@@ -356,7 +371,7 @@ class ReplicatedDatabase:
         return other in primary.in_force.setting.members and self.chance.random() < 0.9
 
     def _use(self, primary: Primary, setting: Setting) -> None:
-        primary.in_force = InForce(setting=setting, since=position_of(self.nodes[primary.node].disk.log))
+        primary.in_force = ActiveSetting(setting=setting, since=position_of(self.nodes[primary.node].disk.log))
         primary.ordered = None
 
     def _create(self, node: Node) -> None:
@@ -387,7 +402,7 @@ class ReplicatedDatabase:
         disk.number, node.follows = number, None
         if not disk.log or disk.log[-1].generation != record.generation:
             disk.log = (*disk.log, Change(record.generation, next(self._ids)))
-        in_force = InForce(setting=record.durability[-1].setting, since=position_of(disk.log))
+        in_force = ActiveSetting(setting=record.durability[-1].setting, since=position_of(disk.log))
         node.primary = Primary(node.number, number, record.generation, in_force)
         lost = self.acknowledged - {change.id for change in disk.log}
         if lost and (self.current is None or number >= self.current.number):

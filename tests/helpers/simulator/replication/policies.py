@@ -5,19 +5,19 @@ from __future__ import annotations
 import random
 from collections.abc import Collection, Mapping
 
-from quorate.core.replication.durability import Policy, record_for_start
+from quorate.core.replication.durability import DurabilityPolicy, record_for_start
 from quorate.model.base import replace
 from quorate.model.resources.replication import DurabilityRecord, ReplicationRecord
 from simulator.replication.replicas import Node, Primary
 from simulator.replication.rules import Broke, Broken
 
 
-def draw_policy(chance: random.Random, nodes: Collection[int]) -> Policy:
+def draw_policy(chance: random.Random, nodes: Collection[int]) -> DurabilityPolicy:
     """Return a policy that the cluster would accept. The first node can always be the primary."""
     kinds = {node: chance.choice(["usual"] * 4 + ["asynchronous", "never primary"]) for node in nodes if node != 1}
     usual = sum(kind == "usual" for kind in kinds.values())
     synchronous = chance.choice([1, 1, 2, 3])
-    return Policy(
+    return DurabilityPolicy(
         synchronous=synchronous,
         required=min(chance.choice([0, 1, 1, 2]), synchronous, usual),
         asynchronous=frozenset(node for node, kind in kinds.items() if kind == "asynchronous"),
@@ -28,13 +28,13 @@ def draw_policy(chance: random.Random, nodes: Collection[int]) -> Policy:
 class Policies:
     """The policy of one run. It can change once, and each node learns of that at its own time."""
 
-    def __init__(self, first: Policy, second: Policy, broken: Broken | None) -> None:
+    def __init__(self, first: DurabilityPolicy, second: DurabilityPolicy, broken: Broken | None) -> None:
         self.first, self._second, self._broken = first, second, broken
         self.has_changed = False
         self._informed: set[int] = set()
 
     @property
-    def current(self) -> Policy:
+    def current(self) -> DurabilityPolicy:
         """Return the policy that is in the cluster database."""
         return self._second if self.has_changed else self.first
 
@@ -43,7 +43,7 @@ class Policies:
         if self.has_changed:
             self._informed.add(node)
 
-    def of(self, node: int, *, at_start: bool = False) -> Policy:
+    def of(self, node: int, *, at_start: bool = False) -> DurabilityPolicy:
         """Return the policy by which a node acts, without the rule that is broken in this run."""
         policy = self._second if node in self._informed else self.first
         match self._broken:
@@ -71,7 +71,7 @@ class Policies:
             return replace(wanted, durability=tuple(kept))
         return wanted
 
-    def _so_far(self) -> tuple[Policy, ...]:
+    def _so_far(self) -> tuple[DurabilityPolicy, ...]:
         return (self.first, self._second) if self.has_changed else (self.first,)
 
     def check_copies(self, primary: Primary, until: int) -> None:

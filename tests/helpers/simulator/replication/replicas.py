@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from quorate.core.replication.durability import InForce
+from quorate.core.replication.durability import ActiveSetting
 from quorate.model.resources.replication import Position, Setting
 from simulator.replication.cluster_records import Records
 
@@ -34,7 +34,7 @@ class Primary:
     node: int
     number: int
     generation: int
-    in_force: InForce
+    in_force: ActiveSetting
     has: dict[int, int] = field(default_factory=dict)
     """How many changes each replica has, as far as the primary knows."""
     acknowledged: int = 0

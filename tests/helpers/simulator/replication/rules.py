@@ -6,14 +6,14 @@ from collections.abc import Mapping, Sequence
 from enum import Enum
 
 from quorate.core.replication.choice import (
+    max_advanced,
     missing_reports,
-    newest,
     reported_positions,
     with_new_primary,
-    without_given_up,
+    without_discarded,
     without_never_primary,
 )
-from quorate.core.replication.durability import Policy
+from quorate.core.replication.durability import DurabilityPolicy
 from quorate.model.base import replace
 from quorate.model.resources.replication import Position, ReplicaStatus, ReplicationRecord
 
@@ -83,7 +83,7 @@ class ChoiceRules:
 
     def __init__(self, broken: Broken | None) -> None:
         self.broken = broken
-        self.policy = Policy()
+        self.policy = DurabilityPolicy()
 
     def positions(
         self, record: ReplicationRecord, statuses: Mapping[int, ReplicaStatus], number: int
@@ -108,7 +108,7 @@ class ChoiceRules:
             return 0
         if self.broken is Broken.NO_GENERATION:
             positions = {node: position[1:] for node, position in positions.items()}
-        return newest(positions, preferred)
+        return max_advanced(positions, preferred)
 
     def chosen_after_loss(
         self, record: ReplicationRecord, positions: Mapping[int, Position], preferred: Sequence[int]
@@ -117,7 +117,7 @@ class ChoiceRules:
         if self.broken is Broken.ANY_ANSWER_AFTER_LOSS:
             positions = dict.fromkeys(positions, ())
         positions = self.may_lead(record, positions)
-        return newest(positions, preferred) if positions else 0
+        return max_advanced(positions, preferred) if positions else 0
 
     def record_of(
         self, record: ReplicationRecord, primary: int, positions: Mapping[int, Position], *, after_loss: bool
@@ -131,7 +131,7 @@ class ChoiceRules:
 
     def _candidates(self, record: ReplicationRecord, positions: Mapping[int, Position]) -> Mapping[int, Position]:
         positions = self.may_lead(record, positions)
-        return positions if self.broken is Broken.GIVEN_UP_COUNTS else without_given_up(record, positions)
+        return positions if self.broken is Broken.GIVEN_UP_COUNTS else without_discarded(record, positions)
 
     def may_lead(self, record: ReplicationRecord, positions: Mapping[int, Position]) -> Mapping[int, Position]:
         """Return the answers of the replicas that can become primary."""

@@ -90,7 +90,7 @@ def small_packets(world: World) -> None:
         victim = _an_owner(world)
         for one in world.nodes.values():
             for other in world.nodes:
-                one.sentinel.routes.moved(other, world.options.networks[0])
+                one.sentinel.routes.record_route(other, world.options.networks[0])
         world.media.small_ports.add((victim, world.options.networks[0]))
         world.troubles.interrupt(victim, 6.0)
 

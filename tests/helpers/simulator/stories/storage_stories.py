@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from quorate.core.authority.lease_alone import ALONE_LEASE_S
+from quorate.core.authority.lease_alone import SINGLE_NODE_LEASE_S
 from quorate.core.authority.timings import FAST
 from quorate.model.base import LocalValue, replace
 from simulator.options import Options, recovery_bound_s
@@ -75,7 +75,7 @@ def older_data_starts_first(world: World) -> None:
         world.at(world.now + 4.0, world.nodes[1].power_off)
         world.at(world.now + 5.0, older.power_on)
         timeout_s = world.options.service_start_s * 2 + recovery_bound_s(world.options.timings) + EXTRA_S
-        timeout_s += ALONE_LEASE_S - world.options.timings.lease_s  # node 1 was alone, with a longer lease
+        timeout_s += SINGLE_NODE_LEASE_S - world.options.timings.lease_s  # node 1 was alone, with a longer lease
         world.at(world.now + 5.0 + timeout_s, lambda: _online(world, "the node with older data is alone"))
         world.at(world.now + 5.0 + timeout_s, world.nodes[1].power_on)
 

@@ -9,12 +9,12 @@ import pytest
 from in_memory.task_context import REPORT
 
 from quorate.core.authority import purposes
-from quorate.core.authority.lease import Lease, LeaseMoved
+from quorate.core.authority.lease import Lease, LeaseExtended
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Acknowledgement, Order, Peer, Renewal, Unsettled
 from quorate.core.authority.step_context import CommitRequest, Responded
 from quorate.core.authority.timings import FAST
-from quorate.core.group_run import BringOnline, Respecify
+from quorate.core.group_run import BringOnline, UpdateSpec
 from quorate.core.replication.replica import Open
 from quorate.model import keys
 from quorate.model.base import decode, encode
@@ -165,7 +165,7 @@ def test_host_is_told_when_maintenance_of_its_resource_begins_and_ends() -> None
 
     def told() -> list[bool | None]:
         found = [output.command for output in loop.take() if isinstance(output, HostCommand)]
-        return [command.maintained for command in found if isinstance(command, Respecify)]
+        return [command.maintained for command in found if isinstance(command, UpdateSpec)]
 
     def set_intent(number: int, revision: int) -> None:
         held = ResourceMaintenance(author="ann", number=number, until_s=130.0)
@@ -232,15 +232,15 @@ def test_restarted_service_keeps_the_last_order_until_it_has_read_the_database()
     )  # fmt: skip
     loop = new_service()
     sentinel = Lease(2, FAST, now=0.0)
-    sentinel.follow(previous, 0.0)
+    sentinel.apply_order(previous, 0.0)
     loop.report(replace(REPORT, serial=7, lease_until=1.5, acting=True, order=previous))
     loop.step(1.0)
     for output in loop.take():
         assert isinstance(output, Order), "nothing can be asked of a store that was never read"
-        sentinel.follow(output, 1.0)
+        sentinel.apply_order(output, 1.0)
     assert sentinel.order == previous
-    assert sentinel.acknowledged(Acknowledgement(other, Peer(2, "2.a"), 3, 0.9), 1.0) == (
-        LeaseMoved("2.a", 0.9 + FAST.lease_s, FAST.ending_s),
+    assert sentinel.handle_acknowledgement(Acknowledgement(other, Peer(2, "2.a"), 3, 0.9), 1.0) == (
+        LeaseExtended("2.a", 0.9 + FAST.lease_s, FAST.ending_s),
     )
 
 

@@ -18,7 +18,7 @@ from quorate.runtime.own_programs import start_command
 from quorate.runtime.process_setup import callers_environment
 
 if TYPE_CHECKING:
-    from quorate.core.validation.proposal import Proposal
+    from quorate.core.validation.proposal import ClusterProposal
     from quorate.node.setup.create import SetupOptions
 
 STEP_TIMEOUT_S: Final = 300.0
@@ -201,13 +201,13 @@ def _on_machines(
     return say("next, on one of the nodes: quorate add web --unit nginx --address ADDRESS/PREFIX")
 
 
-def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: Ssh) -> Proposal:
+def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: Ssh) -> ClusterProposal:
     """Validate the machines, and print what would be made of them. Raise Refused."""
     import asyncio
     import ipaddress
     from collections import Counter
 
-    from quorate.core.validation.proposal import propose
+    from quorate.core.validation.proposal import propose_cluster
     from quorate.core.validation.report import build_report
     from quorate.model.problems import Refused, Severity, error
     from quorate.node.setup.create import option_problems
@@ -222,7 +222,7 @@ def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: Ssh) -
     errors = [one for one in found if one.severity is Severity.ERROR]
     if measured.silent or (errors and options.check_addresses):
         raise Refused(errors)
-    proposal = propose(options.name, measured, options.networks, options.client_networks)
+    proposal = propose_cluster(options.name, measured, options.networks, options.client_networks)
     if problems := option_problems(options, [node.name for node in proposal.nodes]):
         raise Refused(problems)
     for code in dict.fromkeys(one.code for one in found):

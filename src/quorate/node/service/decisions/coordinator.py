@@ -88,7 +88,7 @@ class Coordinator:
             return CommitRequest(purposes.Assign(), (leads, before), (Put(keys.FORMED, encode(formed)),)), [], touched
         decision_time = self._uptimes.decision_time(view, wall_s)
         batch = _Transaction(view)
-        due = (touched | view.followers_of(touched) | self._waiting.keys()) & view.stored_groups.keys()
+        due = (touched | view.groups_affected_by(touched) | self._waiting.keys()) & view.stored_groups.keys()
         self._waiting = {group: at_s for group, at_s in self._waiting.items() if group in view.groups}
         found = decide_batch(view, due, decision_time, take=batch.take)
         for group, group_result in found.results.items():

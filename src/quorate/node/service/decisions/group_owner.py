@@ -13,15 +13,15 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import CommitRequest, Outcome, Responded
 from quorate.core.cluster_view import ClusterView
 from quorate.core.copies import is_clone_instance
-from quorate.core.failover.hanging_disk import REPORTS_S, may_reset_for
-from quorate.core.failover.maintenance import in_maintenance, maintenance_end_s
+from quorate.core.failover.hanging_disk import RESET_DELAY_S, may_reset_for
+from quorate.core.failover.maintenance import maintenance_end_s, maintenance_reason
 from quorate.core.group_run import GroupRun
 from quorate.core.group_run.durations import last_durations
 from quorate.core.group_run.probation import proven_anywhere
-from quorate.core.group_run.resource_maintenance import maintained, next_resource_maintenance_end_s
+from quorate.core.group_run.resource_maintenance import next_resource_maintenance_end_s, resources_in_maintenance
 from quorate.core.group_run.start_order import StartOrder
-from quorate.core.group_run.withdrawal import entries_of, withdrawal_of
-from quorate.core.placement.choose import place
+from quorate.core.group_run.withdrawal import ingress_resources, withdrawal_of
+from quorate.core.placement.choose import rank_nodes
 from quorate.core.unit_control import uncontrolled_unit, units_of
 from quorate.core.unmanaged import unmanaged_obstacle
 from quorate.model import keys
@@ -100,8 +100,8 @@ class GroupOwner:
         self, group: str, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS
     ) -> None:
         """Record the state of a resource, as its host reported it."""
-        self._run_of(group).reported(resource, state, detail, flags)
-        self._view.touched.add(group)
+        self._run_of(group).record_state(resource, state, detail, flags)
+        self._view.dirty.add(group)
 
     def contact_lost(self, resources: frozenset[str]) -> None:
         """Record that the connection to the host of these resources was lost. The resources may still run."""
@@ -113,7 +113,7 @@ class GroupOwner:
         for group, run in self.runs.items():
             if resources & run.resources.keys():
                 run.host_lost(resources)
-                self._view.touched.add(group)
+                self._view.dirty.add(group)
 
     def _run_of(self, group: str) -> GroupRun:
         run = self.runs.get(group)
@@ -136,7 +136,7 @@ class GroupOwner:
             return self._terminate_foreign_group(group, end=up and assignment.owner != self.node)
         self.lease_missed = self.lease_missed or not lease_valid
         run = self._run_of(group)
-        if not run.begun:
+        if not run.is_initialized:
             self._resume(run, assignment, now)
         if self.all_offline_requested:
             assignment = replace(assignment, phase="stop", cause="shutdown")
@@ -145,7 +145,7 @@ class GroupOwner:
         promotions = {
             r: self.replicas.promotion(spec, incarnation) for r, spec in members.items() if spec.is_replicated
         }
-        maintained_resources = maintained(self._view, group, order.wall_s)
+        maintained_resources = resources_in_maintenance(self._view, group, order.wall_s)
         may_start = lease_valid and up and self._may_begin(run, assignment, order, now)
         # A unit that is added to a running group can still run on other nodes, too.
         stopped = (spec for r, spec in members.items() if r not in run.resources or run.resources[r].state == "offline")
@@ -161,7 +161,7 @@ class GroupOwner:
             self._view.intent(group),
             may_start=may_start,
             paused=self._view.node_intent(self.node).paused,
-            in_maintenance=in_maintenance(self._view, group, self.node, order.wall_s) is not None,
+            in_maintenance=maintenance_reason(self._view, group, self.node, order.wall_s) is not None,
             maintained=frozenset(maintained_resources),
             unknown=frozenset(missing),
             promotions=promotions,
@@ -169,7 +169,7 @@ class GroupOwner:
             withdrawal=withdrawal_of(self._view, assignment),
             wall_s=self._wall_s(),
         )
-        if entries_of(self._view, group):
+        if ingress_resources(self._view, group):
             self.delayed_groups.add(group)
         for over_s in (
             maintenance_end_s(self._view, group, self.node, order.wall_s),
@@ -211,7 +211,7 @@ class GroupOwner:
             run.reset_due_at = None
             return ""
         if run.reset_due_at is None or not may_reset_for(self._view, self.node, group, wall_s):
-            run.reset_due_at = now + REPORTS_S
+            run.reset_due_at = now + RESET_DELAY_S
         if now >= run.reset_due_at:
             return hanging
         self.due[group] = min(run.reset_due_at, self.due.get(group, run.reset_due_at))
@@ -261,9 +261,9 @@ class GroupOwner:
         if written is not None and previous == (assignment.incarnation, assignment.number):
             if any(known.state != "offline" for known in written.record.resources.values()):
                 self._begun[run.group] = assignment.number
-            run.resume(written.record, now, self._wall_s())
+            run.restore(written.record, now, self._wall_s())
         else:
-            run.recall_durations(last_durations(self._view, run.group))
+            run.inherit_durations(last_durations(self._view, run.group))
 
     def _unreported_host(self, spec: ResourceSpec) -> str:
         """Return the name of the resource's dedicated host if it may run there and that has not reported, or ""."""
@@ -339,7 +339,7 @@ class GroupOwner:
             return False
         without = frozenset({assignment.owner})
         spec = self._view.groups[group].record
-        best = place(self._view, spec, "failover", owner=assignment.owner, without=without).best
+        best = rank_nodes(self._view, spec, "failover", owner=assignment.owner, without=without).best
         return best is not None and best.node == self.node
 
     # ---------------------------------------------------------------- status
@@ -383,7 +383,7 @@ class GroupOwner:
         """
         if isinstance(outcome, Responded):
             self._status_revision = outcome.result.position.revision
-        self._view.touched |= self._status_sent
+        self._view.dirty |= self._status_sent
         self._status_sent = frozenset()
 
 

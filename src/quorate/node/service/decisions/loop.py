@@ -14,22 +14,30 @@ from typing import Final
 from quorate.core.authority import purposes
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Order, Report
-from quorate.core.authority.step_context import CommitRequest, Note, Outcome, ReadRequest, Request, Responded, Unknown
+from quorate.core.authority.step_context import (
+    CommitRequest,
+    Outcome,
+    ReadRequest,
+    Request,
+    Responded,
+    RuleNote,
+    Unknown,
+)
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import FutureTimes
 from quorate.core.failover.replica_answers import replicated_resource
-from quorate.core.fencing.watchdog_proof import WatchdogClocks
+from quorate.core.fencing.watchdog_proof import WatchdogTimers
 from quorate.core.group_run import BringOnline, GroupRun
 from quorate.core.group_run.start_order import StartOrder
-from quorate.core.incidents.lapses import OwnLapses
-from quorate.core.membership.admission_rules import barred
+from quorate.core.incidents.lapses import LapseTracker
+from quorate.core.membership.admission_rules import barred_nodes
 from quorate.core.membership.expulsion_limit import left
-from quorate.core.membership.quarantine import CommonOutage, failure_count_transaction
+from quorate.core.membership.quarantine import SharedOutageTracker, failure_count_transaction
 from quorate.core.membership.versions import functional_level
-from quorate.core.network.blocked_heartbeats import paths_turn_s
+from quorate.core.network.blocked_heartbeats import path_report_delay_s
 from quorate.core.network.paths import PathState
 from quorate.core.replication.replica import ReplicaState
-from quorate.core.suspend_limits import OwnLimits, note_suspended
+from quorate.core.suspend_limits import SuspendLimitTracker, update_suspended
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Change, KeyValue, Position, Put, Snapshot, Unchanged
@@ -75,12 +83,12 @@ class DaemonDecisions:
         """True if the shared host has reported its resources. Before this report, the state of no resource is known."""
         self._wall_s, self._future_times = wall_s, FutureTimes()
         self._coordinator = Coordinator(node, self.view, wall_s)
-        self._common_outage = CommonOutage()
-        self._resets = WatchdogClocks()
+        self._common_outage = SharedOutageTracker()
+        self._resets = WatchdogTimers()
         self._group_owner = GroupOwner(node, self.view, wall_s)
         self._replicas = self._group_owner.replicas
-        self._own_lapses = OwnLapses(node, self.view, received_packets)
-        self._own_limits = OwnLimits(node, self.view)
+        self._own_lapses = LapseTracker(node, self.view, received_packets)
+        self._own_limits = SuspendLimitTracker(node, self.view)
         self.sentinel_report: Report | None = None
         self.paths: tuple[PathState, ...] = ()
         """Every path to every other node, as the sentinel last reported."""
@@ -108,18 +116,18 @@ class DaemonDecisions:
         """Record a report of the sentinel."""
         if self._group_owner.lease_missed and report.lease_until > report.now:
             self._group_owner.lease_missed = False
-            self.view.touched_all = True
+            self.view.all_dirty = True
         previous = self.sentinel_report
         if previous is not None and report.suspended is None and previous.suspended is not None:
             self._replicas.resumed(report.now, previous.suspended)
-            self.view.touched_all = True
+            self.view.all_dirty = True
         self.membership.adopt(report)
         if report.order is not None and report.order.incarnation:
             self._takes_groups = True  # this incarnation predates this daemon, so *stopping* was meant for it
-        self._own_lapses.note(report, self._wall_s())
-        note_suspended(self.view, self.node, report)
+        self._own_lapses.handle_report(report, self._wall_s())
+        update_suspended(self.view, self.node, report)
         self.sentinel_report = report
-        if self._settled is not None and report.lasting() != self._settled:
+        if self._settled is not None and report.stable_fields() != self._settled:
             self._settled = None
 
     def paths_measured(self, paths: tuple[PathState, ...], duplicate_nodes: tuple[int, ...]) -> None:
@@ -272,7 +280,7 @@ class DaemonDecisions:
     def take_all_offline(self) -> None:
         """Take all groups offline on this node, and start none again, because the node is being stopped."""
         self._group_owner.all_offline_requested = True
-        self.view.touched_all = True
+        self.view.all_dirty = True
 
     def leave(self) -> None:
         """Leave the cluster cleanly. `left` becomes True when this node has left.
@@ -292,14 +300,14 @@ class DaemonDecisions:
         busy = frozenset(request.purpose for request in self._requests.values())
         self.membership.compatible = functional_level(self.view) <= self.membership.software.release
         self._write_own_status(report, busy, now)
-        self.view.authority.barred = barred(self.view, self._wall_s())
+        self.view.authority.barred = barred_nodes(self.view, self._wall_s())
         self.view.authority.expulsions_left = left(self.view, self._wall_s())
         self.view.authority.stopping = frozenset(n for n, one in self.view.node_intents.items() if one.record.stopping)
-        self._common_outage.note(self.view, report, self.membership.timings.profile_lease_s)
-        note_suspended(self.view, self.node, report)
+        self._common_outage.handle_report(self.view, report, self.membership.timings.profile_lease_s)
+        update_suspended(self.view, self.node, report)
         self.membership.wall_s = self._wall_s()
         key_change = self.view.key_change
-        self.membership.alone.members_restart = key_change is not None and key_change.record.step != "done"
+        self.membership.single_node_lease.members_restart = key_change is not None and key_change.record.step != "done"
         step = self.membership.step(now, self.view.authority, report, busy)
         if self._full_read is not None:
             answered, self._full_read = self._full_read, None
@@ -312,12 +320,12 @@ class DaemonDecisions:
             self._outputs.append(step.order)
         for request in step.requests:
             self._send(request)
-        leads = self.membership.leads(self.view.authority, report)
+        leads = self.membership.is_coordinator(self.view.authority, report)
         touched = self._touched(now, newly_leading=leads and not self._led)
         self._led = leads
         self._next_reset_at = None
         if not leads:
-            self._resets.forget()
+            self._resets.reset()
             self._coordinator.forget()
         again: set[str] = set()
         if leads:
@@ -325,9 +333,9 @@ class DaemonDecisions:
             self._record_resets(now, busy)
             again = self._assign(touched, busy)
         if self.hosts_ready:
-            self._outputs += self._own_limits.changes(touched, self.membership.incarnation)
+            self._outputs += self._own_limits.update(touched, self.membership.incarnation)
             self._run(touched, now, report, busy)
-        self.view.touched |= again
+        self.view.dirty |= again
         deadlines = [due for due in self._group_owner.due.values() if due > now]
         if self._coordinator.next_check_s is not None:
             deadlines.append(now + max(0.0, self._coordinator.next_check_s - self._wall_s()))
@@ -336,7 +344,7 @@ class DaemonDecisions:
         self._due = now if self._repeat_step else min(deadlines, default=None)
         self._lease_margin_s = step.lease_margin_s
         self._repeat_step = False
-        self._settled = report.lasting() if self._has_nothing_to_do(report, now) else None
+        self._settled = report.stable_fields() if self._has_nothing_to_do(report, now) else None
         if self._settled is not None:
             self._unanswered.clear()
 
@@ -362,13 +370,9 @@ class DaemonDecisions:
             and self.hosts_ready
             and (self._paths_reported or now < self._paths_due_at)
             and not (
-                self._outputs
-                or self._requests
-                or self._group_owner.has_pending_status
-                or view.touched
-                or view.touched_all
+                self._outputs or self._requests or self._group_owner.has_pending_status or view.dirty or view.all_dirty
             )
-            and not (report.silent or report.is_ending or self.membership.leaving or self.membership.gives_up)
+            and not (report.silent or report.is_ending or self.membership.leaving or self.membership.is_giving_up)
             and not self._group_owner.all_offline_requested
             and not any(one.suspended and not one.silent for one in report.heard)
             and all(map(self._is_calm, {*authority.listed, *authority.members, *authority.joins}))
@@ -384,9 +388,9 @@ class DaemonDecisions:
 
     def _touched(self, now: float, *, newly_leading: bool) -> set[str]:
         """Return the groups to check: those that changed or are due, or all if a role or the lease has changed."""
-        everything = self.view.touched_all or newly_leading
-        touched = set(self.view.groups) | set(self._group_owner.runs) if everything else self.view.touched
-        self.view.touched, self.view.touched_all = set(), False
+        everything = self.view.all_dirty or newly_leading
+        touched = set(self.view.groups) | set(self._group_owner.runs) if everything else self.view.dirty
+        self.view.dirty, self.view.all_dirty = set(), False
         return touched | {group for group, due in self._group_owner.due.items() if due <= now}
 
     def _assign(self, touched: set[str], busy: frozenset[purposes.Purpose]) -> set[str]:
@@ -440,7 +444,7 @@ class DaemonDecisions:
         timings = self.membership.timings_in_use
         if now < self._suspected_at + timings.declaration_wait_s:
             self._paths_due_at = now  # the coordinator needs the paths to resolve a partition
-        self._paths_due_at = self._paths_due_at or now + paths_turn_s(self.view, self.node, timings)
+        self._paths_due_at = self._paths_due_at or now + path_report_delay_s(self.view, self.node, timings)
         is_lease_safe = purposes.RenewLease() not in busy and report.lease_until - now > timings.lease_s / 2
         return now >= self._paths_due_at and is_lease_safe
 
@@ -465,7 +469,7 @@ class DaemonDecisions:
         spent = self.view.authority.expulsions_left == 0
         if up and self._group_owner.stuck_groups and not spent and self.membership.give_up():
             stuck = ", ".join(sorted(self._group_owner.stuck_groups.values()))
-            self._outputs.append(Note(10, "gives up its incarnation", self.node, f"{stuck} does not stop"))
+            self._outputs.append(RuleNote(10, "gives up its incarnation", self.node, f"{stuck} does not stop"))
             self._repeat_step = True
         if up and purposes.ReportGroups() not in busy:
             request = self._group_owner.report_status(now)

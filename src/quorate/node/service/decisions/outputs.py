@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.core.authority.messages import Order, Renewal, SuspendLimits
-from quorate.core.authority.step_context import Note, Request
+from quorate.core.authority.step_context import Request, RuleNote
 from quorate.core.group_run import Command
 from quorate.core.replication.adoption import Adopt
 from quorate.core.replication.durability import UseSetting
@@ -76,7 +76,7 @@ Output = (
     | Prepare
     | NeedHost
     | Settled
-    | Note
+    | RuleNote
     | Decided
 )
 

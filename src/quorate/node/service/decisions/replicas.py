@@ -12,23 +12,29 @@ from typing import Final
 from quorate.core.authority import purposes
 from quorate.core.authority.step_context import CommitRequest, Outcome, Responded
 from quorate.core.cluster_view import ClusterView
-from quorate.core.failover.first_data import first_data_obstacle
+from quorate.core.failover.first_data import initial_data_obstacle
 from quorate.core.failover.replica_answers import replica_statuses
-from quorate.core.placement.replicas import has_replica, policy_of, replica_nodes
-from quorate.core.replication.adoption import Adopt, adoption_of, adoption_step, identity
-from quorate.core.replication.durability import Ordered, UseSetting, WriteRecord, next_step, record_for_start
+from quorate.core.placement.replicas import durability_policy_of, has_replica, replica_nodes
+from quorate.core.replication.adoption import Adopt, adoption_number, adoption_step, data_identity
+from quorate.core.replication.durability import (
+    PendingSetting,
+    UseSetting,
+    WriteRecord,
+    next_durability_step,
+    record_for_start,
+)
 from quorate.core.replication.replica import (
     Close,
     Create,
     Follow,
-    NoteComplete,
-    NoteIncomplete,
+    MarkComplete,
+    MarkIncomplete,
     Open,
     Promotion,
     Rebuild,
     ReplicaState,
     Seal,
-    may_lead,
+    may_promote,
     replica_step,
 )
 from quorate.model import keys
@@ -79,13 +85,13 @@ class Replicas:
     def reported(self, resource: str, state: ReplicaState) -> None:
         """Record what a host reports about its replica."""
         known = self._view.resources.get(resource)
-        state = replace(state, data=state.data and identity(state.data, state.adoption))
+        state = replace(state, data=state.data and data_identity(state.data, state.adoption))
         if known is not None and self._states.get(resource) != state:
             if self._needs_another_resync(resource, state):
                 del self._steps[resource]  # the same order must be sent again
             self._states[resource] = state
             self._highest[resource, state.data] = max(state.position, self._highest.get((resource, state.data), ()))
-            self._view.touched.add(known.record.group)
+            self._view.dirty.add(known.record.group)
 
     def _needs_another_resync(self, resource: str, state: ReplicaState) -> bool:
         """Return True if a replica has finished a full resync as its last order, and already needs another."""
@@ -111,7 +117,7 @@ class Replicas:
         if known is None or state is None:
             return None
         record, status = known.record, self._build_status(spec, state, incarnation)
-        if not may_lead(self._node, record, status):
+        if not may_promote(self._node, record, status):
             return None
         if self._record_for_start(spec, record, state) != record:  # that record is written first
             return None
@@ -174,7 +180,7 @@ class Replicas:
         if known is not None and known.record.adoption is not None and known.record.adoption.node == self._node:
             yield from self._adopting(spec, assignment, known.record, state, incarnation)
         elif leads and known is None:
-            may_begin = first_data_obstacle(self._view, spec, self._node) is None
+            may_begin = initial_data_obstacle(self._view, spec, self._node) is None
             intent = self._view.intent(spec.group)
             if not may_begin or not should_be_online(spec, intent):
                 return
@@ -189,9 +195,11 @@ class Replicas:
             missing = set(state.in_force.setting.members) - followers.keys()
             if now < self._patient_until and not missing.isdisjoint(self._view.authority.up()):
                 return
-            statuses, policy = replica_statuses(self._view, spec.id), policy_of(self._view, spec)
+            statuses, policy = replica_statuses(self._view, spec.id), durability_policy_of(self._view, spec)
             needing_resync = {node for node, status in statuses.items() if status.needs_rebuild(known.record.data)}
-            match next_step(known.record, self._node, state.in_force, followers, ordered, policy, needing_resync):
+            match next_durability_step(
+                known.record, self._node, state.in_force, followers, ordered, policy, needing_resync
+            ):
                 case WriteRecord(record=record):
                     yield record
                 case UseSetting() as setting:
@@ -230,7 +238,7 @@ class Replicas:
         state: ReplicaState,
         incarnation: str,
     ) -> Iterator[ReplicationRecord | Seal | Follow | Rebuild]:
-        rebuild = Rebuild(primary=assignment.owner, number=assignment.number, adoption=adoption_of(record.data))
+        rebuild = Rebuild(primary=assignment.owner, number=assignment.number, adoption=adoption_number(record.data))
         if spec.id in self._given_up and assignment.phase == "run":
             self._given_up.discard(spec.id)
             yield rebuild
@@ -239,7 +247,7 @@ class Replicas:
             return  # the host is about to resync, or is already doing so
         status = self._build_status(spec, state, incarnation)
         match replica_step(self._node, assignment, record, status, fits=state.fits):
-            case NoteComplete(record=changed) | NoteIncomplete(record=changed):
+            case MarkComplete(record=changed) | MarkIncomplete(record=changed):
                 yield changed
             case None:
                 pass
@@ -249,10 +257,10 @@ class Replicas:
             case wanted:
                 yield wanted
 
-    def _unconfirmed(self, resource: str, state: ReplicaState) -> Ordered | None:
+    def _unconfirmed(self, resource: str, state: ReplicaState) -> PendingSetting | None:
         """Return the last order to a primary if the primary has not confirmed it."""
         number, setting = self._orders.get(resource, (-1, None))
-        return Ordered(setting=setting) if state.order != number else None
+        return PendingSetting(setting=setting) if state.order != number else None
 
     def _record_for_start(
         self, spec: ResourceSpec, record: ReplicationRecord, state: ReplicaState
@@ -261,7 +269,7 @@ class Replicas:
         if record.durability[-1].primary != self._node:
             return record
         available = () if state.is_not_followed else self._view.authority.up()
-        return record_for_start(record, policy_of(self._view, spec), available)
+        return record_for_start(record, durability_policy_of(self._view, spec), available)
 
     def _has_reported(self, resource: str, data: str) -> bool:
         """Return True if the store says that this node has this data. Otherwise it would count as lost."""
@@ -305,7 +313,7 @@ class Replicas:
         known = self._view.resources.get(resource)
         if known is None:
             return
-        self._view.touched.add(known.record.group)
+        self._view.dirty.add(known.record.group)
         if isinstance(outcome, Responded) and isinstance(outcome.result, Committed) and outcome.result.succeeded:
             for write in request.writes:
                 if isinstance(write, Put) and write.key == keys.REPLICATION + resource:
@@ -320,7 +328,7 @@ class Replicas:
         record = self._view.replication.get(spec.id)
         # A replica that does not know its data's identity yet can follow the primary, which rejects different data.
         assumed = record.record.data if record is not None and state.complete else ""
-        data = state.data or (assumed if adoption_of(assumed) == state.adoption else "")
+        data = state.data or (assumed if adoption_number(assumed) == state.adoption else "")
         written = known.record.highest if known is not None and known.record.data == data else ()
         highest = max(state.position, written, self._highest.get((spec.id, data), ()))
         return ReplicaStatus(
