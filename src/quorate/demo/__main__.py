@@ -30,13 +30,13 @@ from quorate.model.problems import error
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 
-SILENCE_S = 10.0
+NETWORK_OUTAGE_S = 10.0
 
 
 class ThreeNodes(WebServerDemo):
     """The demo with three voting nodes."""
 
-    left_out = "the virtual IP and the network outage"
+    skipped_on_loopback = "the virtual IP and the network outage"
 
     @override
     def steps(self) -> None:
@@ -69,23 +69,23 @@ class ThreeNodes(WebServerDemo):
         if lab.plan.namespaces:
             server = scenario.server_pid(owner)
             self.step(
-                f"the switch is off for {SILENCE_S:g} s",
+                f"the switch is off for {NETWORK_OUTAGE_S:g} s",
                 self._restart_switch,
-                max_outage_ms=1000 * SILENCE_S + 2 * SLACK_MS,
+                max_outage_ms=1000 * NETWORK_OUTAGE_S + 2 * SLACK_MS,
                 changes=False,
             )
-            self.check("the web server has kept its process", held=server in group_processes(lab, owner))
+            self.check("the web server has kept its process", passed=server in group_processes(lab, owner))
         self.step(
             f"sentinel, daemon and resource host of {owner.name} are killed together",
             lambda: lab.kill(owner.name, ["sentinel", "service", "host"]),
             max_outage_ms=self.bound_ms,
         )
-        self.check(f"no process of the group is left on {owner.name}", held=not group_processes(lab, owner))
+        self.check(f"no process of the group is left on {owner.name}", passed=not group_processes(lab, owner))
 
     def _restart_switch(self) -> float:
         scenario = self.scenario
         began_s = scenario.lab.silence()
-        time.sleep(SILENCE_S)
+        time.sleep(NETWORK_OUTAGE_S)
         scenario.lab.heal()
         scenario.until("the web server responds again", lambda: bool(scenario.answering()))
         scenario.until("the database responds again", lambda: not scenario.cli_json("status")["problems"])
@@ -129,7 +129,7 @@ def main() -> int:
         if chosen.systemd:
             print_problem(error("demo_without_namespaces", reason=reason))
             return Exit.REFUSED
-        say(f"Left out: {chosen.left_out}. The nodes run on loopback, because {reason}.")
+        say(f"Left out: {chosen.skipped_on_loopback}. The nodes run on loopback, because {reason}.")
         say("To see every scene, run the demo with sudo on a Linux host or VM, or as root in a privileged container.")
         say("")
     return _run(chosen, options.profile, keep=options.keep)

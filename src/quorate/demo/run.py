@@ -31,7 +31,7 @@ class Demo:
     nodes = 3
     quorum = ""
     systemd = False
-    left_out = ""
+    skipped_on_loopback = ""
     """The parts of the demo that a loopback lab cannot show."""
 
     def __init__(self, profile: str) -> None:
@@ -51,11 +51,11 @@ class Demo:
         """Print a timeline line, with the time since the start."""
         say(f"{time.monotonic() - self.began:6.1f} s  {text}")
 
-    def check(self, what: str, *, held: bool) -> None:
+    def check(self, what: str, *, passed: bool) -> None:
         """Print whether a check passed, and record it if it failed."""
-        if not held:
+        if not passed:
             self.failures.append(what)
-        say(f"            {'PASS' if held else 'FAIL'}  {what}")
+        say(f"            {'PASS' if passed else 'FAIL'}  {what}")
 
     def read_takeover_bound(self) -> None:
         """Compute and print the maximum downtime after a node failure."""
@@ -90,12 +90,14 @@ class WebServerDemo(Demo):
     preferred = "node2"
     """The preferred owner of the demo's group."""
 
-    def step(self, title: str, act: Callable[[], float | None], *, max_outage_ms: float, changes: bool = True) -> None:
+    def step(
+        self, title: str, action: Callable[[], float | None], *, max_outage_ms: float, changes: bool = True
+    ) -> None:
         """Run one step of the demo. Print the duration of each phase, and the downtime."""
         say("")
         self.say(title)
         began_s = boot_time_s()
-        began_s = act() or began_s
+        began_s = action() or began_s
         if changes:
             self.scenario.wait_online(began_s)
         result = self.scenario.measure_outage(began_s, 0.4 if changes else 1.5)
@@ -106,15 +108,15 @@ class WebServerDemo(Demo):
             say(f"            time: {failover_phases.restart_sentence(entries, began_s)}")
         else:
             is_changed = any(entry.event in {"assignment", "group changing"} for entry in entries)
-            self.check("no resource was stopped or started", held=not is_changed)
+            self.check("no resource was stopped or started", passed=not is_changed)
         for sentence in self._explanation():
             say(f"            {sentence}")
         say(
             f"            service interrupted for {result.outage_ms:.0f} ms"
             f" ({result.node_before or 'no node'} → {result.node_after or 'no node'})"
         )
-        self.check(f"interruption of at most {max_outage_ms:.0f} ms", held=result.outage_ms <= max_outage_ms)
-        self.check("the service responds again", held=bool(result.node_after))
+        self.check(f"interruption of at most {max_outage_ms:.0f} ms", passed=result.outage_ms <= max_outage_ms)
+        self.check("the service responds again", passed=bool(result.node_after))
 
     def _explanation(self) -> list[str]:
         """Return the cluster's explanation of why the group is on its current node."""
@@ -141,7 +143,7 @@ class WebServerDemo(Demo):
         both = outages.both_active(probes)
         say("")
         self.say(f"{len(probes)} probes in total")
-        self.check("two nodes never responded at the same time", held=not both)
+        self.check("two nodes never responded at the same time", passed=not both)
 
     def steps(self) -> None:
         """Run all steps of the demo. Each subclass defines its own steps."""

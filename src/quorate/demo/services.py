@@ -132,7 +132,7 @@ class Services(Demo):
             self.bound_ms,
         )
         fenced = self.scenario.cli_json("node", "show", "node2")["proof"] == "fenced"
-        self.check("the disks moved after the fence device had confirmed that node2 is off", held=fenced)
+        self.check("the disks moved after the fence device had confirmed that node2 is off", passed=fenced)
         self._power_on("node2")
         owner = self._owners()[WEB.group]
         self._step(f"nginx on {owner} crashes", lambda: self._crash(owner), (WEB,), SLACK_MS)
@@ -234,7 +234,7 @@ class Services(Demo):
             limit = max_outage_ms + service.start_ms
             moved = f"{before[service.group]} → {after[service.group]}"
             what = f"{service.what}: interrupted for {length_ms:.0f} ms, at most {limit:.0f} ms ({moved})"
-            self.check(what, held=length_ms <= limit)
+            self.check(what, passed=length_ms <= limit)
 
     def _crash(self, machine: str) -> float:
         began_s = boot_time_s()
@@ -263,15 +263,19 @@ class Services(Demo):
         for service in (WEB, SITE):
             probes = self._probes(service)
             held = not outages.both_active(probes)
-            self.check(f"{service.what}: two nodes never responded at the same time ({len(probes)} probes)", held=held)
+            self.check(
+                f"{service.what}: two nodes never responded at the same time ({len(probes)} probes)", passed=held
+            )
         for service in (DATABASE, ORDERS):
             confirmed = sum(probe.ok for probe in self._probes(service))
             stored = int(self._query(service, "select count(*) from written"))
-            self.check(f"{service.what}: has all {confirmed} rows that it had confirmed", held=0 < confirmed <= stored)
+            self.check(
+                f"{service.what}: has all {confirmed} rows that it had confirmed", passed=0 < confirmed <= stored
+            )
         confirmed = sum(probe.ok for probe in self._probes(FILES))
         written = self._shell(self._owners()[FILES.group], f"cat {RECORD}")
         whole = written.startswith("".join(map(LINE.format, range(confirmed))))
-        self.check(f"{FILES.what}: has all {confirmed} lines that it had confirmed", held=confirmed > 0 and whole)
+        self.check(f"{FILES.what}: has all {confirmed} lines that it had confirmed", passed=confirmed > 0 and whole)
 
     # ---------------------------------------------------------------- queries
 

@@ -10,7 +10,7 @@ from quorate.runtime.overriding import override
 
 CLAIM_MS = 600.0
 """Milliseconds on top of the takeover bound, because a node must first claim the storage and start its etcd member."""
-COLD_MS = 15_000.0
+COLD_START_MS = 15_000.0
 """Maximum milliseconds for a cold start: both nodes lose power, one starts, and the group runs again."""
 
 
@@ -20,7 +20,7 @@ class TwoNodes(WebServerDemo):
     nodes = 2
     quorum = "directory"
     preferred = "node1"
-    left_out = "the virtual IP, the storage outage and the network outage"
+    skipped_on_loopback = "the virtual IP, the storage outage and the network outage"
 
     @override
     def steps(self) -> None:
@@ -38,7 +38,7 @@ class TwoNodes(WebServerDemo):
             lambda: lab.power_off(owner),
             max_outage_ms=self.bound_ms + CLAIM_MS,
         )
-        self.check(f"{other} now controls the quorum storage", held=self.holder() == other)
+        self.check(f"{other} now controls the quorum storage", passed=self.holder() == other)
         self.step(
             f"{owner} starts again, and the group returns to it",
             lambda: self.power_on_and_wait(owner),
@@ -61,16 +61,16 @@ class TwoNodes(WebServerDemo):
         )
         lab.heal()
         names = {m.name for m in lab.plan.node_machines}
-        self.check("both nodes stay up", held=self.up() == names)
+        self.check("both nodes stay up", passed=self.up() == names)
 
     # ---------------------------------------------------------------- actions
 
     def move_group_to_storage(self) -> str:
         """Move the group to the node that controls the quorum storage. Return that node's name."""
-        holder = self.holder()
-        if self.scenario.owner().name != holder:
-            self.cli("group", "move", GROUP, "--to", holder, "--wait")
-        return holder
+        storage_holder = self.holder()
+        if self.scenario.owner().name != storage_holder:
+            self.cli("group", "move", GROUP, "--to", storage_holder, "--wait")
+        return storage_holder
 
     def start_stale_node(self, owner: str, other: str) -> None:
         """Start a node with stale data alone, to check that no data is lost.
@@ -93,10 +93,10 @@ class TwoNodes(WebServerDemo):
             return began_s
 
         title = f"{owner} loses power too; {other} has older data, and starts alone"
-        self.step(title, start, max_outage_ms=COLD_MS)
+        self.step(title, start, max_outage_ms=COLD_START_MS)
         groups = str(self.scenario.cli_json("group", "list"))
         self.check(
-            f"the group that was created while {other} was off still exists", held="written-while-away" in groups
+            f"the group that was created while {other} was off still exists", passed="written-while-away" in groups
         )
         lab.power_on(owner, program=PROGRAM)
 
