@@ -24,7 +24,7 @@ def test_mount_of_a_path_is_the_deepest_one_and_then_the_newest_one(tmp_path: Pa
         shared=True,
         parent=21,
         peer_group="4",
-        number=31,
+        mount_id=31,
         device=os.makedev(0, 41),
         options=frozenset({"rw"}),
     )

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from user_folders import Directories
 
-from quorate.files.paths import UnsafePath, locate_file, read_start
+from quorate.files.paths import UnsafePath, locate_file, read_head
 
 pytestmark = pytest.mark.root
 
@@ -20,17 +20,17 @@ def test_symlink_of_an_ordinary_user_is_not_followed(directories: Directories) -
     on_the_way = directories.link_of_user(directories.users / "folder", directories.roots)
     for path in (at_the_end, on_the_way / "secret"):
         with pytest.raises(UnsafePath, match="link of user nobody"):
-            read_start(str(path), 100)
+            read_head(str(path), 100)
 
 
 def test_symlink_of_root_is_followed_if_only_root_can_replace_it(directories: Directories) -> None:
     (directories.roots / "real").mkdir()
     (directories.roots / "real/file").write_text("content")
     (directories.roots / "way").symlink_to("../roots/real")
-    assert read_start(str(directories.roots / "way/file"), 4) == b"cont"
+    assert read_head(str(directories.roots / "way/file"), 4) == b"cont"
     (directories.users / "way").symlink_to(directories.roots / "real")
     with pytest.raises(UnsafePath, match="other users can write"):
-        read_start(str(directories.users / "way/file"), 4)
+        read_head(str(directories.users / "way/file"), 4)
 
 
 def test_directory_like_tmp_protects_only_the_files_that_root_already_has_in_it(directories: Directories) -> None:
@@ -71,4 +71,4 @@ def test_pipe_device_or_directory_is_refused_at_once_instead_of_a_file(directori
     else:
         path.mkdir()
     with pytest.raises(UnsafePath, match=kind):
-        read_start(str(path), 100)
+        read_head(str(path), 100)

@@ -60,7 +60,7 @@ async def start_alone(primary: ReplicatedDisk) -> None:
 
 
 def test_states_of_the_kernel_are_read() -> None:
-    frozen, ended, in_sync = (drbd.status_in(STATES, minor) for minor in (0, 10, 11))
+    frozen, ended, in_sync = (drbd.parse_status(STATES, minor) for minor in (0, 10, 11))
     assert frozen == drbd.Status(
         connection="WFConnection",
         is_primary=True,
@@ -68,13 +68,13 @@ def test_states_of_the_kernel_are_read() -> None:
         peer_disk="DUnknown",
         is_frozen=True,
         local_requests=2,
-        differing_bytes=4096,
+        out_of_sync_bytes=4096,
     )
     assert ended is not None
-    assert (ended.is_silent, ended.has_disk, ended.is_frozen) == (True, False, False)
+    assert (ended.is_standalone, ended.has_disk, ended.is_frozen) == (True, False, False)
     assert in_sync is not None
     assert in_sync.is_in_sync
-    assert [drbd.status_in(STATES, minor) for minor in (1, 2)] == [None, None]
+    assert [drbd.parse_status(STATES, minor) for minor in (1, 2)] == [None, None]
 
 
 def test_drbd_9_is_refused_with_the_reason() -> None:
@@ -220,7 +220,7 @@ def test_handler_lets_a_primary_go_on_only_with_the_mark_and_notes_a_failed_disk
         return subprocess.run((tmp_path / "handler", *words), check=False).returncode
 
     (tmp_path / "handler").symlink_to(Path(kernel_device.__file__).with_name("handler"))
-    (marks := tmp_path / drbd.marks_of(3).name).mkdir()
+    (marks := tmp_path / drbd.marker_directory(3).name).mkdir()
     (marks / kernel_device.NOTE).write_text("a position")
     assert handle("fence-peer", drbd.resource_name(3)) == 1
     assert handle("before-resync-source", marks.name) == 0
@@ -262,10 +262,10 @@ def test_device_whose_disk_hangs_has_ended_only_if_the_disk_is_noted_as_failed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """DRBD stays in the state Failed for as long as a request hangs."""
-    monkeypatch.setattr(drbd, "MARKS", tmp_path)
+    monkeypatch.setattr(drbd, "MARKERS", tmp_path)
     monkeypatch.setattr(drbd, "STATES", tmp_path / "states")
     drbd.STATES.write_text(STATES.replace("Diskless", "Failed"))
     assert not drbd.is_stopped(10)
-    drbd.marks_of(10).mkdir()
-    (drbd.marks_of(10) / drbd.FAILED).touch()
+    drbd.marker_directory(10).mkdir()
+    (drbd.marker_directory(10) / drbd.FAILED).touch()
     assert drbd.is_stopped(10)

@@ -38,7 +38,7 @@ from quorate.files.mounts import (
     mounts_of_device,
     mounts_of_source,
 )
-from quorate.files.unmounting import unmount_all, with_inner_mounts
+from quorate.files.unmounting import unmount_all, with_submounts
 
 CAN_BE_SHUT_DOWN: Final = frozenset({"ext4", "xfs"})
 SHUTDOWN_MARKERS: Final = Path("/run/quorate/ended-file-systems")
@@ -147,7 +147,7 @@ def has_failed(mount: Mount) -> bool:
         try:
             os.fstat(directory)
         except OSError as problem:
-            is_this_mount = f"mnt_id:\t{mount.number}\n" in Path(f"/proc/self/fdinfo/{directory}").read_text()
+            is_this_mount = f"mnt_id:\t{mount.mount_id}\n" in Path(f"/proc/self/fdinfo/{directory}").read_text()
             return problem.errno == errno.EIO and is_this_mount
         finally:
             os.close(directory)
@@ -232,8 +232,8 @@ def wait_until_idle(device: str, number: int) -> None:
 
 def find_holders(mount: Mount) -> list[Holder]:
     """Return the processes that use exactly this mount."""
-    found = (process for process in processes() if _uses(process, mount.number))
-    return [Holder(int(process.name), _program(process), mount.number) for process in found]
+    found = (process for process in processes() if _uses(process, mount.mount_id))
+    return [Holder(int(process.name), _program(process), mount.mount_id) for process in found]
 
 
 def _program(process: Path) -> str:
@@ -269,13 +269,13 @@ def _record(mount: Mount) -> None:
     SHUTDOWN_MARKERS.mkdir(mode=0o700, parents=True, exist_ok=True)
     path = _record_path(mount.device)
     previous = path.read_text().split() if path.exists() else []
-    path.write_text(" ".join(sorted({*previous, str(mount.number)})))
+    path.write_text(" ".join(sorted({*previous, str(mount.mount_id)})))
 
 
 def was_shut_down(mount: Mount) -> bool:
     """Return True if this node has shut this mount down."""
     with contextlib.suppress(FileNotFoundError):
-        return str(mount.number) in _record_path(mount.device).read_text().split()
+        return str(mount.mount_id) in _record_path(mount.device).read_text().split()
     return False
 
 
@@ -324,7 +324,7 @@ def force_release_network(source: str) -> int:
 
 
 def _kill_and_unmount(mounts: list[Mount], *, force: bool = False) -> None:
-    for mount in with_inner_mounts(mounts):
+    for mount in with_submounts(mounts):
         for holder in find_holders(mount):
             holder.send(signal.SIGKILL)
     unmount_all(mounts, force=force)
@@ -340,7 +340,7 @@ def _unmount_later(mounts: list[Mount]) -> None:
 
 
 def _identity(mount: Mount) -> tuple[int, int]:
-    return mount.number, mount.device
+    return mount.mount_id, mount.device
 
 
 def _release_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn:
@@ -358,7 +358,7 @@ def _release_in_child(device: str, number: int, mounts: list[Mount]) -> NoReturn
             # On Linux 6.1, unmounting ext4 writes the superblock even after a shutdown. So unmount before the proof,
             # unless the mount is busy or a submount could hang.
             left = mounts_of_device(device, number)  # the shutdown has changed their options
-            if len(with_inner_mounts(left)) == len(left):
+            if len(with_submounts(left)) == len(left):
                 unmount_all([mount for mount in left if _identity(mount) in map(_identity, mounts)])
             flush_device(device, number)
             if is_released(device) or (mounts and all(mount.type in CAN_BE_SHUT_DOWN for mount in mounts)):

@@ -51,16 +51,16 @@ def take_down(minor: int) -> None:
 
     A busy device stays in the kernel, diskless. Call this again when it is free.
     """
-    name, marks = drbd.resource_name(minor), drbd.marks_of(minor)
+    name, marks = drbd.resource_name(minor), drbd.marker_directory(minor)
     if (status := drbd.read_status(minor)) is None:
         if drbd.STATES.exists():
             _drbdsetup("down", name)  # waits for an attach that was cancelled midway
         return
     if status.has_disk:
         (marks / drbd.ENDED).touch()
-    if not status.is_silent:
+    if not status.is_standalone:
         refusal = _drbdsetup(*drbd.disconnect_arguments(minor))
-        if (now := drbd.read_status(minor)) is not None and not now.is_silent:
+        if (now := drbd.read_status(minor)) is not None and not now.is_standalone:
             raise OSError(errno.EBUSY, f"/dev/drbd{minor} is still connected: {refusal}")
     if status.is_primary and _drbdsetup("secondary", str(minor)):
         _drbdsetup("suspend-io", str(minor))  # no write begins after the search for users
@@ -73,7 +73,7 @@ def take_down(minor: int) -> None:
             _wait_until_idle(minor)
         problem = "it still has its disk"
     else:
-        problem = "its disk hangs" if drbd.is_given_up(minor, status) else _drbdsetup("down", name)  # that would wait
+        problem = "its disk hangs" if drbd.is_abandoned(minor, status) else _drbdsetup("down", name)  # that would wait
     if not drbd.is_stopped(minor):
         raise OSError(errno.EBUSY, f"/dev/drbd{minor} cannot be stopped: {problem}")
 

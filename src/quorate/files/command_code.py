@@ -17,7 +17,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from quorate.files.paths import read_start
+from quorate.files.paths import read_head
 
 SHELL: Final = re.compile(r"(ba|da|k|z)?sh")
 INTERPRETER: Final = re.compile(rf"{SHELL.pattern}|(python|pypy|perl|php|ruby|lua|tclsh)[0-9.]*|node(js)?|java")
@@ -32,7 +32,7 @@ WRAPPERS: Final = {
     **dict.fromkeys(("choom", "chrt", "flock", "nice", "nohup", "prlimit", "setsid", "taskset"), ""),
 }
 """Programs that run their arguments as a command, each with a regex of its options that take a non-numeric value."""
-FIRST_LINE_BYTES: Final = 256
+SHEBANG_BYTES: Final = 256
 """Maximum length of a shebang line that the kernel reads."""
 MAX_DEPTH: Final = 12
 """Recursion limit, for a script that is its own interpreter."""
@@ -44,10 +44,10 @@ _EXPANDED: Final = re.compile(r"[$`]|^[~(<>{]")
 """Matches words that need shell expansion."""
 
 
-def first_line(program: Path) -> list[str]:
+def read_shebang(program: Path) -> list[str]:
     """Return the interpreter and arguments in a script's shebang line, or [] for other files."""
     with contextlib.suppress(OSError):
-        line = os.fsdecode(read_start(str(program), FIRST_LINE_BYTES).partition(b"\n")[0])
+        line = os.fsdecode(read_head(str(program), SHEBANG_BYTES).partition(b"\n")[0])
         if line.startswith("#!"):
             return line[2:].split()
     return []
@@ -66,25 +66,25 @@ class CodeSearch:
         directories = assignment.removeprefix("PATH=").replace("${PATH}", "$PATH")
         return replace(self, search_path=directories.replace("$PATH", self.search_path, 1))
 
-    def of_command(self, arguments: Sequence[str]) -> Iterator[Path]:
+    def follow_command(self, arguments: Sequence[str]) -> Iterator[Path]:
         """Yield each file that may be executed, also if it is missing now. The first argument is a path."""
         program, inner = self.directory / arguments[0], replace(self, depth=self.depth + 1)
         yield program
         if self.depth >= MAX_DEPTH:
             return
-        if interpreter := first_line(program):
-            yield from inner.of_command(interpreter)
+        if interpreter := read_shebang(program):
+            yield from inner.follow_command(interpreter)
         if program.name in WRAPPERS:
-            yield from inner.of_wrapper(arguments[1:], program.name)
+            yield from inner.follow_wrapper(arguments[1:], program.name)
         elif INTERPRETER.fullmatch(program.name):
-            yield from inner.of_interpreter(arguments[1:], program.name)
+            yield from inner.follow_interpreter(arguments[1:], program.name)
 
-    def of_wrapper(self, arguments: Sequence[str], name: str = "") -> Iterator[Path]:
+    def follow_wrapper(self, arguments: Sequence[str], name: str = "") -> Iterator[Path]:
         """Follow the arguments of the wrapper `name`, or one simple command of a shell."""
         search, awaits_lock_file = self, name == "flock"
         for at, (before, word) in enumerate(itertools.pairwise(("", *arguments))):
             if (name, before) in {("env", "-S"), ("flock", "-c")}:
-                yield from search.of_shell_line(" ".join(arguments[at:]))
+                yield from search.follow_shell_line(" ".join(arguments[at:]))
                 return
             if name == "env" and (before in {"-C", "--chdir"} or word.startswith("--chdir=")):
                 search = replace(search, directory=search.directory / word.removeprefix("--chdir="))
@@ -95,22 +95,22 @@ class CodeSearch:
             elif awaits_lock_file:
                 awaits_lock_file = False
             else:
-                yield from search.of_name(word, arguments[at + 1 :])
+                yield from search.follow_name(word, arguments[at + 1 :])
                 return
 
-    def of_name(self, name: str, arguments: Sequence[str]) -> Iterator[Path]:
+    def follow_name(self, name: str, arguments: Sequence[str]) -> Iterator[Path]:
         """Follow a program that is searched in PATH."""
         for directory in ("",) if "/" in name else self.search_path.split(":"):
             if _EXPANDED.search(directory + name):
                 return
             program = self.directory / directory / name
             if os.path.exists(program):  # noqa: PTH110 - `Path.exists` raises an error for a name that is too long
-                yield from self.of_command((str(program), *arguments))
+                yield from self.follow_command((str(program), *arguments))
                 return
             if not directory.startswith("/usr/"):  # on older Debian systems, the group staff can write to /usr/local
                 yield program
 
-    def of_interpreter(self, arguments: Sequence[str], name: str) -> Iterator[Path]:
+    def follow_interpreter(self, arguments: Sequence[str], name: str) -> Iterator[Path]:
         """Follow the arguments of an interpreter."""
         is_shell = SHELL.fullmatch(name)
         with_value = r"-[a-z]*[oO]" if is_shell else r"-[WX]" if name.startswith("py") else ""
@@ -118,7 +118,7 @@ class CodeSearch:
             if word.startswith("-") or (before and re.fullmatch(with_value, before)):
                 continue
             if is_shell and re.fullmatch(r"-[a-z]*c[a-z]*", before):
-                yield from self.of_shell_line(word)
+                yield from self.follow_shell_line(word)
             elif self.depth > 1 and _EXPANDED.search(word):
                 return
             elif re.fullmatch(r"\S*[./]\S*", word) or (
@@ -127,7 +127,7 @@ class CodeSearch:
                 yield self.directory / word
             return
 
-    def of_shell_line(self, text: str) -> Iterator[Path]:
+    def follow_shell_line(self, text: str) -> Iterator[Path]:
         """Follow a line of simple commands. Variables, loops and further lines would need a shell."""
         search, line = self, text.strip().partition("\n")[0]
         for _ in range(MAX_DEPTH):
@@ -142,6 +142,6 @@ class CodeSearch:
                     case [word] | ["export", word] if word.startswith("PATH="):
                         search = search.with_path(word)
                     case ["." | "source", *rest] | [*rest] if "$(" not in command and "`" not in command:
-                        yield from search.of_wrapper(rest)
+                        yield from search.follow_wrapper(rest)
                     case _:
                         return

@@ -15,7 +15,7 @@ MAJOR: Final = 147
 """The major number of all DRBD devices."""
 SETUP: Final = "/sbin/drbdsetup"
 STATES: Final = Path("/proc/drbd")
-MARKS: Final = Path("/run/quorate/drbd")
+MARKERS: Final = Path("/run/quorate/drbd")
 """Directory with a subdirectory of marker files per device. `resources/replicated_disk/handler` reads them."""
 ALONE: Final = "alone"
 """Marker that lets the primary continue if it loses its peer. Without it, writes are suspended."""
@@ -46,7 +46,7 @@ class Status:
     """True if I/O is suspended because the primary has lost its peer."""
     local_requests: int = 0
     """Number of requests in flight on the local disk."""
-    differing_bytes: int = 0
+    out_of_sync_bytes: int = 0
     """Bytes that are known to be out of sync."""
 
     @property
@@ -55,7 +55,7 @@ class Status:
         return self.connection not in _WITHOUT_PEER
 
     @property
-    def is_silent(self) -> bool:
+    def is_standalone(self) -> bool:
         """Return True if the device is StandAlone: not connected, and not waiting for its peer."""
         return self.connection == "StandAlone"
 
@@ -67,10 +67,12 @@ class Status:
     @property
     def is_in_sync(self) -> bool:
         """Return True if both disks have the same data, and get every write."""
-        return self.connection == "Connected" and self.disk == self.peer_disk == "UpToDate" and not self.differing_bytes
+        return (
+            self.connection == "Connected" and self.disk == self.peer_disk == "UpToDate" and not self.out_of_sync_bytes
+        )
 
 
-def status_in(text: str, minor: int) -> Status | None:
+def parse_status(text: str, minor: int) -> Status | None:
     """Parse a device's state from the text of /proc/drbd. Return None if the device is down."""
     found = re.search(
         rf"^ *{minor}: cs:(\w+) ro:(\w+)/\w+ ds:(\w+)/(\w+) . ([rs]).*\n.* lo:(-?\d+) .* oos:(\d+)", text, re.MULTILINE
@@ -84,14 +86,14 @@ def status_in(text: str, minor: int) -> Status | None:
         peer_disk=found[4],
         is_frozen=found[5] == "s",
         local_requests=int(found[6]),
-        differing_bytes=int(found[7]) << 10,
+        out_of_sync_bytes=int(found[7]) << 10,
     )
 
 
 def read_status(minor: int) -> Status | None:
     """Return the state of a device of this node, or None if it is down. This does not wait for the disk."""
     try:
-        return status_in(STATES.read_text(), minor)
+        return parse_status(STATES.read_text(), minor)
     except FileNotFoundError:
         return None
 
@@ -101,15 +103,15 @@ def is_stopped(minor: int) -> bool:
     status = read_status(minor)
     if status is None:
         return True
-    return status.is_silent and not status.is_frozen and (status.disk == "Diskless" or is_given_up(minor, status))
+    return status.is_standalone and not status.is_frozen and (status.disk == "Diskless" or is_abandoned(minor, status))
 
 
-def is_given_up(minor: int, status: Status) -> bool:
+def is_abandoned(minor: int, status: Status) -> bool:
     """Return True if the disk is marked as failed, and stays attached only because requests hang on it.
 
     Those requests can change only this disk, whose data are never used again.
     """
-    return status.disk == "Failed" and (marks_of(minor) / FAILED).exists()
+    return status.disk == "Failed" and (marker_directory(minor) / FAILED).exists()
 
 
 def is_stopped_device(number: int) -> bool:
@@ -117,9 +119,9 @@ def is_stopped_device(number: int) -> bool:
     return os.major(number) == MAJOR and is_stopped(os.minor(number))
 
 
-def marks_of(minor: int) -> Path:
+def marker_directory(minor: int) -> Path:
     """Return a device's marker directory. Its name is the one that the kernel uses for the device."""
-    return MARKS / f"minor-{minor}"
+    return MARKERS / f"minor-{minor}"
 
 
 def resource_name(minor: int) -> str:
@@ -132,4 +134,4 @@ def disconnect_arguments(minor: int) -> tuple[str, ...]:
 
     Without `--force`, both sides would agree that the standby is outdated, and the primary would continue alone.
     """
-    return ("disconnect", *(marks_of(minor) / ADDRESSES).read_text().split(), "--force")
+    return ("disconnect", *(marker_directory(minor) / ADDRESSES).read_text().split(), "--force")

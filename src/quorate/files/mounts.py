@@ -27,7 +27,7 @@ class Mount:
     source: str
     shared: bool = False
     """True if the mount has shared propagation."""
-    number: int = 0
+    mount_id: int = 0
     """The mount ID. The kernel can reuse it after an unmount."""
     device: int = 0
     """The number of the block device, as in `os.stat_result.st_rdev`. btrfs and network file systems have others."""
@@ -139,7 +139,7 @@ def all_mounts(mountinfo: Path = MOUNTS) -> Iterator[Mount]:
             kind,
             _unescaped(source),
             shared="shared:" in options,
-            number=int(number),
+            mount_id=int(number),
             device=os.makedev(int(major), int(minor)),
             options=frozenset((*options.partition(" ")[0].split(","), *more.split(","))),
             parent=int(parent),

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
-from quorate.files.command_code import CodeSearch, first_line
+from quorate.files.command_code import CodeSearch, read_shebang
 from quorate.files.paths import UnsafePath, locate_file, other_writers
 
 RUN_REMEDY: Final = "let only root change it, or run the program as another user"
@@ -49,7 +49,7 @@ def command_problem(arguments: Sequence[str], working_directory: str = "/", sear
     The first argument is the program's path. `files.command_code` defines what counts as code. `search_path` is the
     command's PATH, if it differs from the system's.
     """
-    code = CodeSearch(Path(working_directory), search_path or _USUAL_PATH).of_command(arguments)
+    code = CodeSearch(Path(working_directory), search_path or _USUAL_PATH).follow_command(arguments)
     return next(filter(None, (change_problem(str(path)) for path in code)), "")
 
 
@@ -60,7 +60,7 @@ def named_file_problem(arguments: Sequence[str], environment: Iterable[str], wor
     values of `environment` (NAME=value). This warrants only a warning, because the program may just write to the file.
     """
     directory = Path(working_directory)
-    texts = (*arguments[1:], *first_line(directory / arguments[0]), *(one.partition("=")[2] for one in environment))
+    texts = (*arguments[1:], *read_shebang(directory / arguments[0]), *(one.partition("=")[2] for one in environment))
     for word in (word for text in texts for word in (text, *_BETWEEN_PATHS.split(text))):
         path = str(directory / word)
         # Unlike those of `Path`, these functions raise no error for a word that is too long for a name.

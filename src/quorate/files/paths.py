@@ -84,7 +84,7 @@ def open_regular(directory: int, name: str, flags: int, mode: int = 0o600) -> in
     return descriptor
 
 
-def write_file(directory: int, name: str, data: bytes, mode: int = 0o600, *, lasting: bool = True) -> None:
+def write_file(directory: int, name: str, data: bytes, mode: int = 0o600, *, durable: bool = True) -> None:
     """Atomically write `data` to the file `name` in an open directory. Raises OSError and UnsafePath.
 
     A symlink is replaced, not followed. Without `lasting`, fsync is skipped: faster, but a power loss can lose the
@@ -100,7 +100,7 @@ def write_file(directory: int, name: str, data: bytes, mode: int = 0o600, *, las
         with os.fdopen(descriptor, "w+b") as file:
             file.write(data)
             file.flush()
-            if lasting:
+            if durable:
                 os.fsync(descriptor)
             file.seek(0)
             if file.read() != data:
@@ -109,7 +109,7 @@ def write_file(directory: int, name: str, data: bytes, mode: int = 0o600, *, las
     finally:
         with contextlib.suppress(OSError):
             os.unlink(partial, dir_fd=directory)
-    if lasting:
+    if durable:
         fsync_directory(directory=directory)
 
 
@@ -140,7 +140,7 @@ def create_directory(path: Path, mode: int = 0o755) -> None:
         fsync_directory(path.parent)
 
 
-def read_start(path: str, limit_bytes: int) -> bytes:
+def read_head(path: str, limit_bytes: int) -> bytes:
     """Return the first `limit_bytes` of a regular file. Raises OSError, UnsafePath."""
     with locate_file(path) as location:
         descriptor = open_regular(location.directory, location.name, os.O_RDONLY)

@@ -9,7 +9,7 @@ from typing import Final
 SUFFIX: Final = ".json"
 
 
-def mark_path(marks: Path, resource_id: str) -> Path:
+def marker_path(marks: Path, resource_id: str) -> Path:
     """Return the path of a start note's volatile copy, which needs no disk space and which a reboot deletes."""
     return marks / f"{resource_id}.started"
 

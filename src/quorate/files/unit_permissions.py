@@ -26,7 +26,7 @@ from quorate.runtime.shell_scripts import read_script, shell_command
 
 PERMISSIONS: Final = Path("/run/quorate/may-run")
 STOP_LISTS: Final = Path("/run/quorate/must-stop")
-SETTINGS: Final = Path("/etc/systemd/system")
+UNIT_DIRECTORY: Final = Path("/etc/systemd/system")
 BLOCK_FILE: Final = "~former-cluster.conf"
 """The drop-in that keeps a unit from starting after this machine has left its cluster."""
 
@@ -52,7 +52,7 @@ ConditionPathExists=!{path}
 _KILL_UNTIL_REMOVED: Final = read_script(__file__, "kill-until-removed")
 
 
-def take_control(members: Mapping[str, Iterable[str]]) -> bool:
+def install_drop_ins(members: Mapping[str, Iterable[str]]) -> bool:
     """Install the drop-ins for these units and their members, and remove all others. Raises OSError.
 
     Return True if a drop-in changed, which takes effect after the next daemon-reload.
@@ -60,10 +60,10 @@ def take_control(members: Mapping[str, Iterable[str]]) -> bool:
     wanted: dict[Path, str] = {}
     for unit, names in members.items():
         text = _CONDITION_TEXT.format(unit=unit, permission=permission_path(unit))
-        wanted |= {SETTINGS / f"{name}.d" / f"~quorate.{unit}.conf": text for name in names if name != unit}
-        wanted[SETTINGS / f"{unit}.d" / "~quorate.conf"] = text + _UNIT_TEXT
+        wanted |= {UNIT_DIRECTORY / f"{name}.d" / f"~quorate.{unit}.conf": text for name in names if name != unit}
+        wanted[UNIT_DIRECTORY / f"{unit}.d" / "~quorate.conf"] = text + _UNIT_TEXT
     written = [path for path, text in wanted.items() if _write(path, text)]
-    unused = {*_settings_files(), *(path.with_name(BLOCK_FILE) for path in wanted)} - wanted.keys()
+    unused = {*_drop_ins(), *(path.with_name(BLOCK_FILE) for path in wanted)} - wanted.keys()
     return bool([path for path in unused if _delete(path)] or written)
 
 
@@ -72,7 +72,7 @@ def block_units() -> None:
 
     Most units are enabled, so the next boot would start a second instance of a service that still runs in the cluster.
     """
-    files = _settings_files()
+    files = _drop_ins()
     for path in files:
         _write(block := path.with_name(BLOCK_FILE), _BLOCK_TEXT.format(path=block))
         path.unlink()
@@ -89,11 +89,11 @@ def block_units() -> None:
 
 def blocked_units() -> dict[str, Path]:
     """Return the blocked units of a previous cluster, each with the drop-in that blocks it."""
-    return {path.parent.name.removesuffix(".d"): path for path in sorted(SETTINGS.glob(f"*.d/{BLOCK_FILE}"))}
+    return {path.parent.name.removesuffix(".d"): path for path in sorted(UNIT_DIRECTORY.glob(f"*.d/{BLOCK_FILE}"))}
 
 
-def _settings_files() -> list[Path]:
-    return [*SETTINGS.glob("*.service.d/~quorate.conf"), *SETTINGS.glob("*.d/~quorate.*.service.conf")]
+def _drop_ins() -> list[Path]:
+    return [*UNIT_DIRECTORY.glob("*.service.d/~quorate.conf"), *UNIT_DIRECTORY.glob("*.d/~quorate.*.service.conf")]
 
 
 def _write(path: Path, text: str) -> bool:
@@ -127,7 +127,7 @@ def write_stop_list(unit: str, members: Iterable[str]) -> None:
     STOP_LISTS.mkdir(mode=0o755, parents=True, exist_ok=True)
     # The sentinel locks this file while it stops the unit. A user who could read it could take that lock first.
     with locate_file(str(stop_list_path(unit))) as location:
-        write_file(location.directory, location.name, " ".join(members).encode(), 0o600, lasting=False)
+        write_file(location.directory, location.name, " ".join(members).encode(), 0o600, durable=False)
 
 
 def permission_path(unit: str) -> Path:

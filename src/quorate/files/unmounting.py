@@ -24,7 +24,7 @@ _UMOUNT_NOFOLLOW: Final = 8
 _MS_PRIVATE: Final = ctypes.c_ulong(1 << 18)
 
 
-def with_inner_mounts(mounts: Sequence[Mount]) -> list[Mount]:
+def with_submounts(mounts: Sequence[Mount]) -> list[Mount]:
     """Return these mounts and all their submounts, children before parents. Raises OSError."""
     children: dict[int, list[Mount]] = {}
     for mount in all_mounts():
@@ -33,9 +33,9 @@ def with_inner_mounts(mounts: Sequence[Mount]) -> list[Mount]:
     waiting = list(mounts)
     while waiting:
         mount = waiting.pop()
-        found.pop(mount.number, None)  # it is also inside another one of `mounts`
-        found[mount.number] = mount
-        waiting += [child for child in children.get(mount.number, ()) if child.number != mount.number]
+        found.pop(mount.mount_id, None)  # it is also inside another one of `mounts`
+        found[mount.mount_id] = mount
+        waiting += [child for child in children.get(mount.mount_id, ()) if child.mount_id != mount.mount_id]
     return list(reversed(found.values()))
 
 
@@ -44,29 +44,29 @@ def unmount_all(mounts: Sequence[Mount], *, force: bool = False) -> list[str]:
 
     With `force`, the kernel does not wait for the server of a network file system among `mounts`.
     """
-    tree, problems = with_inner_mounts(mounts), list[str]()
-    _separate(tree)
+    tree, problems = with_submounts(mounts), list[str]()
+    _make_private(tree)
     for mount in tree:
         try:
             if mount in all_mounts():  # a propagated unmount may have removed it
                 flags = _UMOUNT_NOFOLLOW | (_MNT_FORCE if force and mount in mounts else 0)
-                with _place_of(mount) as place:
+                with _pinned_path(mount) as place:
                     _check(_LIBRARY.umount2(place, flags))
         except OSError as problem:
             problems.append(f"{mount.point} cannot be unmounted yet: {os.strerror(problem.errno or errno.EIO)}")
     return problems
 
 
-def _separate(tree: Sequence[Mount]) -> None:
+def _make_private(tree: Sequence[Mount]) -> None:
     """Make shared mounts private, so that unmounts do not propagate outside the tree. Raises OSError.
 
     After `mount --rbind /dev /srv/data/dev`, the kernel would unmount /dev/pts together with /srv/data/dev/pts.
     """
-    numbers, parents = {mount.number for mount in tree}, {mount.parent for mount in tree}
-    outside = {mount.peer_group for mount in all_mounts() if mount.number not in numbers}
+    numbers, parents = {mount.mount_id for mount in tree}, {mount.parent for mount in tree}
+    outside = {mount.peer_group for mount in all_mounts() if mount.mount_id not in numbers}
     for mount in tree:
-        if mount.shared and mount.peer_group in outside and mount.number in parents:
-            with _place_of(mount) as place:
+        if mount.shared and mount.peer_group in outside and mount.mount_id in parents:
+            with _pinned_path(mount) as place:
                 opened = os.open(place, os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC)
             try:
                 _check(_LIBRARY.mount(None, b"/proc/self/fd/%d" % opened, None, _MS_PRIVATE, None))
@@ -80,7 +80,7 @@ def _check(result: int) -> None:
 
 
 @contextlib.contextmanager
-def _place_of(mount: Mount) -> Iterator[bytes]:
+def _pinned_path(mount: Mount) -> Iterator[bytes]:
     """Yield a path to the mount point that is pinned to its parent's descriptor. Raises OSError."""
     directory = os.open(mount.point.parent, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     try:

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.listening import process_ids
-from quorate.files.paths import read_start
+from quorate.files.paths import read_head
 from quorate.files.processes import Process, processes_of, read_process
 from quorate.model.base import LocalValue, Value
 from quorate.model.resources.properties import PropertyValue
@@ -113,7 +113,7 @@ def _working_in(
 
 def _start_of(directory: str | Path, name: str, size: int) -> bytes:
     try:
-        return read_start(f"{os.path.realpath(directory)}/{name}", size)
+        return read_head(f"{os.path.realpath(directory)}/{name}", size)
     except OSError:
         return b""
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, TypeVar
 
-from quorate.files.paths import read_start
+from quorate.files.paths import read_head
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
@@ -35,7 +35,7 @@ class SmallFile:
 
         def work() -> T:
             try:
-                content = read_start(path, limit_bytes)
+                content = read_head(path, limit_bytes)
             except (FileNotFoundError, NotADirectoryError):
                 content = b""
             return parse(content)

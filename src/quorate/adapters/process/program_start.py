@@ -25,7 +25,7 @@ from quorate.adapters.process import kernel, subreaper
 from quorate.adapters.process.account import Account
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.adapters.process.requests import SendSignals, StartProgram
-from quorate.files.command_code import FIRST_LINE_BYTES
+from quorate.files.command_code import SHEBANG_BYTES
 from quorate.files.path_rights import RUN_REMEDY, command_problem
 
 _CHANGED_SIGNALS: Final = (signal.SIGCHLD, signal.SIGINT, signal.SIGPIPE, signal.SIGXFSZ)
@@ -259,7 +259,7 @@ def _execute(arguments: list[str], environment: dict[str, str]) -> NoReturn:
 def _interpreter_problem(script: str, problem: OSError) -> str:
     """Diagnose a script's interpreter, or return "". The exec error names only the script."""
     with contextlib.suppress(OSError), Path(script).open("rb") as file:
-        line = file.readline(FIRST_LINE_BYTES)
+        line = file.readline(SHEBANG_BYTES)
         if problem.errno == errno.ENOEXEC and not line.startswith(b"\x7fELF"):
             return "its first line does not name an interpreter, such as #!/bin/sh"
         if line.startswith(b"#!"):

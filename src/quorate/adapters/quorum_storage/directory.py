@@ -25,7 +25,7 @@ from quorate.adapters.quorum_storage import claim_block
 from quorate.adapters.quorum_storage.worker import Worker
 from quorate.files.mounts import Mount, mount_of
 from quorate.files.path_rights import change_problem, link_problem, replace_problem
-from quorate.files.paths import read_start, try_fsync_directory
+from quorate.files.paths import read_head, try_fsync_directory
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error
 from quorate.ports.quorum_storage import Claim, ClaimRefused, Evidence, Progress, StorageLost
@@ -182,7 +182,7 @@ class Directory:
         for attempt in range(READ_ATTEMPTS):
             try:
                 # Reopen the file for each attempt: NFS guarantees fresh data only after an open.
-                return claim_block.decode(read_start(str(self.path / "claim"), claim_block.BLOCK_BYTES + 1))
+                return claim_block.decode(read_head(str(self.path / "claim"), claim_block.BLOCK_BYTES + 1))
             except FileNotFoundError:
                 self.path.stat()
                 return None

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.quorum_storage.worker import Worker
-from quorate.files.paths import locate_file, open_regular, read_start, try_fsync_directory
+from quorate.files.paths import locate_file, open_regular, read_head, try_fsync_directory
 from quorate.model.base import decode, encode
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.light_witness import MAX_RECORD_BYTES, LightRecord
@@ -94,7 +94,7 @@ class ShareWitness:
         if not found:
             return None
         path = self._directory(found[-1]) / "record"
-        return decode(read_start(str(path), MAX_RECORD_BYTES), LightRecord, str(path))
+        return decode(read_head(str(path), MAX_RECORD_BYTES), LightRecord, str(path))
 
     def _swap(self, expected: LightRecord | None, wanted: LightRecord) -> bool:
         if self._read() != expected:

@@ -14,7 +14,7 @@ import signal
 from collections.abc import Iterable
 from typing import Final
 
-from quorate.files.start_notes import mark_path
+from quorate.files.start_notes import marker_path
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
 from quorate.node.sentinel.processes import Child, Children
@@ -77,6 +77,6 @@ class AgentStop:
         """Forget all stops, because resources may start again. `has_hosts` is True if their resource hosts survive."""
         self.children.stop(NAME, signal.SIGKILL)
         for resource in () if has_hosts else self._stopped:
-            mark_path(self._paths.hosts, resource).unlink(missing_ok=True)  # the next host need not stop it again
+            marker_path(self._paths.hosts, resource).unlink(missing_ok=True)  # the next host need not stop it again
         self._stopping = self._stopped = frozenset()
         self._next_at, self._pause_s = 0.0, FIRST_PAUSE_S

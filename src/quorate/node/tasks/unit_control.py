@@ -12,7 +12,7 @@ from typing import Final
 
 from quorate.adapters import systemd
 from quorate.adapters.systemd import SystemdFailed
-from quorate.files.unit_permissions import permission_path, take_control
+from quorate.files.unit_permissions import install_drop_ins, permission_path
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.unit_forms import UnitForm
@@ -72,7 +72,7 @@ class UnitControlTask:
         found = {unit: await systemd.inspect_unit(unit) for unit in wanted if not is_needed_by_machine(unit)}
         forms = {unit: form for unit, (status, form) in found.items() if status.exists}
         # A unit that is masked or refused now stays under control, because it can be corrected at any time.
-        if await in_thread(take_control, {unit: form.members for unit, form in forms.items()}):
+        if await in_thread(install_drop_ins, {unit: form.members for unit, form in forms.items()}):
             self._must_reload = True
         if self._must_reload:
             await systemd.reload()

@@ -27,7 +27,7 @@ from typing import Final
 from quorate.adapters import disk_ids, file_systems, hidden_holders, replicated_disks
 from quorate.files.mounts import Mount, all_mounts, is_network_source, mounts_of_device, mounts_of_source
 from quorate.files.paths import locate_file
-from quorate.files.unmounting import unmount_all, with_inner_mounts
+from quorate.files.unmounting import unmount_all, with_submounts
 from quorate.model.base import encode
 from quorate.resource_host.facilities.device_names import find_device
 from quorate.resource_host.facilities.disk_watch import DiskWatch
@@ -409,12 +409,12 @@ def _still_in_use(path: str, number: int, mounts: list[Mount]) -> str:
     if found := hidden_holders.list_suspects(path, number):
         more = f", and {len(found) - MAX_NAMED} more" if found[MAX_NAMED:] else ""
         return f"{path} is still in use: {', '.join(found[:MAX_NAMED])}{more}; stop each such process on this node"
-    places = ", ".join(str(mount.point) for mount in with_inner_mounts(mounts)) or "not by a mount of this node"
+    places = ", ".join(str(mount.point) for mount in with_submounts(mounts)) or "not by a mount of this node"
     return f"{path} is still in use: {places}; no process was found. If this lasts, restart the machine"
 
 
 def _holders(mounts: list[Mount]) -> list[file_systems.Holder]:
-    return [holder for mount in with_inner_mounts(mounts) for holder in file_systems.find_holders(mount)]
+    return [holder for mount in with_submounts(mounts) for holder in file_systems.find_holders(mount)]
 
 
 @contextlib.contextmanager

@@ -15,7 +15,7 @@ from typing import Literal
 
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.files.paths import create_directory, write_file
-from quorate.files.start_notes import SUFFIX, mark_path, noted_resources
+from quorate.files.start_notes import SUFFIX, marker_path, noted_resources
 from quorate.model.base import Damaged, Value, decode, encode, replace
 from quorate.wire.host_channel import Open
 
@@ -92,13 +92,13 @@ class StartNotes:
                 yield note  # after an upgrade, the earlier host keeps running under another name
 
     def _mark(self, resource_id: str) -> Path:
-        return mark_path(self._marks, resource_id)
+        return marker_path(self._marks, resource_id)
 
 
 def _write(path: Path, note: StartNote, *, lasting: bool = False) -> None:
     directory = os.open(path.parent, os.O_RDONLY | os.O_CLOEXEC)
     try:
-        write_file(directory, path.name, encode(note), lasting=lasting)
+        write_file(directory, path.name, encode(note), durable=lasting)
     finally:
         os.close(directory)
 

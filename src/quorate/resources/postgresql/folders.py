@@ -15,7 +15,7 @@ from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
 from typing import Final, TypeVar
 
-from quorate.files.paths import fsync_directory, locate_file, read_start, write_file
+from quorate.files.paths import fsync_directory, locate_file, read_head, write_file
 from quorate.model.base import LocalValue
 from quorate.resources.postgresql.configuration import SOCKET_DIRECTORY
 from quorate.resources.postgresql.manifest import Settings
@@ -222,7 +222,7 @@ class Directories:
                 _create_user_directory(settings.user, Path(USUAL_SOCKETS), 0o755)
             for name, text in files.items():
                 with locate_file(str(self.run / name)) as location:
-                    write_file(location.directory, name, text.encode(), lasting=False)  # every start rewrites them
+                    write_file(location.directory, name, text.encode(), durable=False)  # every start rewrites them
                     os.chown(name, user.pw_uid, user.pw_gid, dir_fd=location.directory, follow_symlinks=False)
 
         await self._run(work)
@@ -251,7 +251,7 @@ class Directories:
 def data_version(settings: Settings) -> str:
     """Return the PostgreSQL major version of the data, or "" if there are none. Raise OSError."""
     try:
-        return read_start(f"{settings.data_folder}/PG_VERSION", 10).decode(errors="replace").strip()
+        return read_head(f"{settings.data_folder}/PG_VERSION", 10).decode(errors="replace").strip()
     except (FileNotFoundError, NotADirectoryError):
         return ""
 
@@ -278,7 +278,7 @@ def _create_user_directory(user_name: str, directory: Path, mode: int) -> None:
 
 def _read_note(settings: Settings) -> list[str]:
     """Return the resource id in the marker, followed by its directories."""
-    return os.fsdecode(read_start(str(_note(settings)), 1 << 20)).split("\0")
+    return os.fsdecode(read_head(str(_note(settings)), 1 << 20)).split("\0")
 
 
 def _note(settings: Settings) -> Path:

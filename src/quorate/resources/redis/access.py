@@ -85,7 +85,7 @@ class KeyFiles:
             owner = pwd.getpwnam(user)
             for path, text in texts.items():
                 with locate_file(path, create_parents=True) as location:
-                    write_file(location.directory, location.name, text.encode(), lasting=False)
+                    write_file(location.directory, location.name, text.encode(), durable=False)
                     os.chown(
                         location.name, owner.pw_uid, owner.pw_gid, dir_fd=location.directory, follow_symlinks=False
                     )

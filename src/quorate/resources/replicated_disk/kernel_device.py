@@ -64,7 +64,7 @@ class KernelDevice(Device):
 
     @property
     def _marks(self) -> Path:
-        return drbd.marks_of(self._settings.minor)
+        return drbd.marker_directory(self._settings.minor)
 
     @property
     def _minor(self) -> str:
@@ -181,7 +181,7 @@ class KernelDevice(Device):
         if not self._is_own():  # a deleted resource had this minor number
             (self._marks / FAILED).unlink(missing_ok=True)
         self.allow_alone(False)
-        handler = drbd.MARKS / "handler"
+        handler = drbd.MARKERS / "handler"
         for link, target in ((self._marks / NOTE, self._note), (handler, Path(__file__).with_name("handler"))):
             draft = self._marks / "link"
             draft.unlink(missing_ok=True)
@@ -194,7 +194,7 @@ class KernelDevice(Device):
         if self._is_own():
             await self.down()
             if (left := drbd.read_status(self._settings.minor)) is not None:
-                if drbd.is_given_up(self._settings.minor, left):
+                if drbd.is_abandoned(self._settings.minor, left):
                     raise ResourceFailed(f"{self._settings.device} still hangs; drain this node, and reboot it")
                 raise ResourceFailed(
                     f"{device_of(self._minor)} is still in use; unmount it, and stop the processes that use it"
@@ -227,10 +227,10 @@ class KernelDevice(Device):
     @override
     async def disconnect(self) -> None:
         try:
-            if (status := self.status()) is not None and not status.is_silent:
+            if (status := self.status()) is not None and not status.is_standalone:
                 await run(drbd.SETUP, *drbd.disconnect_arguments(self._settings.minor))
         except ResourceFailed:  # DRBD drops the connection itself if the peer has a different secret
-            if (status := self.status()) is not None and not status.is_silent:
+            if (status := self.status()) is not None and not status.is_standalone:
                 raise
 
     @override

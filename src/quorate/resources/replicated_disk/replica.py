@@ -130,7 +130,7 @@ class DiskReplica(ReplicatedType):
         if self.device.status() is None:
             await self.device.up()
         status = self.device.status()
-        if invitation == self._offer and status is not None and not status.is_silent:
+        if invitation == self._offer and status is not None and not status.is_standalone:
             return
         await self.device.disconnect()
         peer = invitation.source if invitation.target == self._address else invitation.target

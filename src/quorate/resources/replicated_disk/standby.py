@@ -84,8 +84,8 @@ class DiskStandby(DiskReplica):
             if status is not None and not status.has_disk:
                 raise ResourceFailed("its disk has failed during the resync; repair or replace it")
             if status is not None and status.is_connected:
-                waited_s, max_bytes = 0.0, max(max_bytes, status.differing_bytes)
-                percent = 100 * (max_bytes - status.differing_bytes) // max_bytes
+                waited_s, max_bytes = 0.0, max(max_bytes, status.out_of_sync_bytes)
+                percent = 100 * (max_bytes - status.out_of_sync_bytes) // max_bytes
                 self._progress = f"{percent} % of {size_text(max_bytes)}"
                 report_waiting(self.context, "copying")  # DRBD itself drops an unresponsive peer
             elif (waited_s := waited_s + RESYNC_POLL_INTERVAL_S) > RESYNC_CONNECT_TIMEOUT_S:

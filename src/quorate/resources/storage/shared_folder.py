@@ -260,7 +260,7 @@ class FileShare(SandboxedService):
         RUN_DIRECTORY.parent.mkdir(exist_ok=True)
         RUN_DIRECTORY.mkdir(0o700, exist_ok=True)
         with locate_file(str(self._run_directory / CONFIGURATION), create_parents=True) as location:
-            write_file(location.directory, location.name, self._configuration(str(state)).encode(), lasting=False)
+            write_file(location.directory, location.name, self._configuration(str(state)).encode(), durable=False)
         return str(self._run_directory / CONFIGURATION)
 
 

@@ -257,7 +257,7 @@ class FakeDevice(Device):
             disk="Diskless" if not self.has_disk else "UpToDate" if is_whole else "Inconsistent",
             peer_disk=self.peer_disk,
             is_frozen=self.is_frozen,
-            differing_bytes=len(self.disk.noted) * 4096,
+            out_of_sync_bytes=len(self.disk.noted) * 4096,
         )
 
     @override

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final, TypeVar
 
 from quorate.files.mounts import mount_of
-from quorate.files.paths import fsync_directory, locate_file, read_start
+from quorate.files.paths import fsync_directory, locate_file, read_head
 from quorate.model.base import Damaged, Value, decode, encode, replace
 from quorate.model.resources.database_jobs import FoundData
 from quorate.resources.postgresql.folders import DISK_TIMEOUT_S, INCOMPLETE, Directories, data_version
@@ -59,7 +59,7 @@ class OtherData:
 
         def work() -> Origin:
             try:
-                return decode(read_start(f"{directory}/{ORIGIN}", 4096), Origin, ORIGIN)
+                return decode(read_head(f"{directory}/{ORIGIN}", 4096), Origin, ORIGIN)
             except (FileNotFoundError, Damaged):
                 return Origin()
 
@@ -88,7 +88,7 @@ class OtherData:
             if not is_own and (found := find_server(ServerKey("postgresql", str(named), settings.user))):
                 raise ResourceFailed(f"{found.what} still runs in {named}; stop it with pg_ctl")
             lock = named / "postmaster.pid"  # an unmanaged server has crashed, or runs where this node cannot see it
-            if lock.exists() and os.fsencode(self._directories.run) not in read_start(str(lock), 4096):
+            if lock.exists() and os.fsencode(self._directories.run) not in read_head(str(lock), 4096):
                 raise ResourceFailed(f"the database in {named} still runs, or has crashed; stop it with pg_ctl")
             if named != data:
                 require_renamable(named, data)
@@ -131,7 +131,7 @@ class OtherData:
 def identity_in(directory: str) -> str | None:
     """Return the system identifier of the database in a directory, or None if there is none. Raises OSError."""
     control = Path(directory, "global/pg_control")
-    return str(int.from_bytes(read_start(str(control), 8), sys.byteorder)) if control.exists() else None
+    return str(int.from_bytes(read_head(str(control), 8), sys.byteorder)) if control.exists() else None
 
 
 def require_renamable(*directories: Path) -> None:
