@@ -8,7 +8,7 @@ from typing import NamedTuple
 from quorate.api.handlers.configuration_input import read_configuration
 from quorate.cli.commands.config.importing import manifest_or_reason
 from quorate.importers.pacemaker import import_pacemaker
-from quorate.importers.report import Imported
+from quorate.importers.report import ImportResult
 from quorate.schema.configuration import Configuration, ResourceEntry
 
 installed_type = functools.cache(manifest_or_reason)
@@ -18,10 +18,10 @@ class Result(NamedTuple):
     """The file that an import has written, and its report."""
 
     configuration: Configuration
-    imported: Imported
+    imported: ImportResult
 
     @classmethod
-    def of(cls, imported: Imported) -> Result:
+    def of(cls, imported: ImportResult) -> Result:
         configuration, content = read_configuration(imported.text)
         assert not content.problems
         return cls(configuration, imported)

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 from xml.parsers import expat
 
-from quorate.importers.report import Tracked
+from quorate.importers.report import TrackedPart
 from quorate.model.problems import Refused, error
 from quorate.model.secret_rule import is_secret_name, secrets_in_text
 
@@ -24,18 +24,18 @@ CONTAINERS: Final = frozenset(
     }
 )
 """Elements with no meaning of their own. The report lists their contents instead."""
-WITHOUT_EFFECT: Final = frozenset({"id", "description"})
+IGNORED_ATTRIBUTES: Final = frozenset({"id", "description"})
 """Attributes that any element can have, and that have no effect."""
 
 
-class Element(Tracked):
+class Element(TrackedPart):
     """One element of the CIB. It tracks which of its attributes the importer has read."""
 
     def __init__(self, tag: str, attributes: dict[str, str], line: int, parent: Element | None = None) -> None:
         super().__init__(line)
         self.tag, self.parent = tag, parent
         self.children: list[Element] = []
-        self._attributes, self._read = attributes, set(WITHOUT_EFFECT)
+        self._attributes, self._read = attributes, set(IGNORED_ATTRIBUTES)
         if tag in CONTAINERS:
             self.accept()
 
@@ -100,7 +100,7 @@ class _Unsafe(Exception):
     """Raised for XML that no CIB contains."""
 
 
-def read_cib(data: bytes) -> Element:
+def parse_cib(data: bytes) -> Element:
     """Parse a CIB and return its `configuration` element. Raise Refused if the file is not a CIB."""
     parser = expat.ParserCreate()
     root = Element("", {}, 0)

@@ -9,7 +9,7 @@ from quorate.importers.cib_tree import Element
 from quorate.importers.report import ImportReport
 from quorate.model.problems import warning
 
-ALWAYS: Final = 1_000_000
+INFINITY: Final = 1_000_000
 """Pacemaker's score INFINITY."""
 TRUE: Final = ("true", "on", "yes", "y", "1")
 FALSE: Final = ("false", "off", "no", "n", "0")
@@ -23,15 +23,15 @@ class Pair(NamedTuple):
     part: Element
 
     @property
-    def truth(self) -> bool | None:
+    def as_bool(self) -> bool | None:
         """The value as a boolean, or None if it is not one."""
-        return read_truth(self.value)
+        return parse_bool(self.value)
 
 
 Pairs = dict[str, Pair]
 
 
-def pairs(report: ImportReport, tag: str, *holders: Element) -> Pairs:
+def read_pairs(report: ImportReport, tag: str, *holders: Element) -> Pairs:
     """Return the nvpairs in the sets with this tag, by name. Sets that depend on a rule are reported.
 
     If a name occurs several times, the first holder wins. Within a holder, the first set with the highest score wins.
@@ -40,7 +40,7 @@ def pairs(report: ImportReport, tag: str, *holders: Element) -> Pairs:
     for holder in holders:
         for one in sorted(holder.all(tag), key=lambda one: -_precedence(report, one)):
             if one.all("rule"):
-                report.left_out(one, warning("import_attribute_rule", name=f"{one.title} of {one.holder}"))
+                report.mark_skipped(one, warning("import_attribute_rule", name=f"{one.title} of {one.holder}"))
                 continue
             for part in one.all("nvpair"):
                 pair = Pair(part.take("name"), part.take("value"), part)
@@ -52,21 +52,23 @@ def pairs(report: ImportReport, tag: str, *holders: Element) -> Pairs:
 
 
 def _precedence(report: ImportReport, values: Element) -> int:
-    score = read_score(values.take("score", "0"))
+    score = parse_score(values.take("score", "0"))
     if score is None:
-        report.differs(values, warning("import_setting", setting=f"score={values.take('score')}", name=values.title))
+        report.mark_changed(
+            values, warning("import_setting", setting=f"score={values.take('score')}", name=values.title)
+        )
     return score or 0
 
 
-def read_truth(text: str) -> bool | None:
+def parse_bool(text: str) -> bool | None:
     """Parse a Pacemaker boolean. Return None if it is invalid."""
     return True if text.lower() in TRUE else False if text.lower() in FALSE else None
 
 
-def read_score(text: str) -> int | None:
-    """Parse a Pacemaker score into a number from -`ALWAYS` to `ALWAYS`. Return None if it is invalid."""
+def parse_score(text: str) -> int | None:
+    """Parse a Pacemaker score into a number from -`INFINITY` to `INFINITY`. Return None if it is invalid."""
     found = re.fullmatch(r"([+-]?)(INFINITY|[0-9]{1,15})", text)
     if found is None:
         return None
-    size = ALWAYS if found[2] == "INFINITY" else min(int(found[2]), ALWAYS)
+    size = INFINITY if found[2] == "INFINITY" else min(int(found[2]), INFINITY)
     return -size if found[1] == "-" else size

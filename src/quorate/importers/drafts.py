@@ -64,27 +64,27 @@ class DraftGroup(MutableState):
     unlabelled: set[str] = set()
     """The banned nodes that lack one of the group's labels, so possible owners need not exclude them."""
 
-    def need(self, setting: str, *names: str) -> None:
+    def require(self, setting: str, *names: str) -> None:
         """Add names to `needs_checks`, `needs_labels` or `needs_copy_of`."""
         self.needs[setting] = [*dict.fromkeys((*self.needs.get(setting, ()), *names))]
 
 
-class Names:
+class NameAllocator:
     """Allocates unique names for one kind of object. Distinct names in the source stay distinct."""
 
     def __init__(self) -> None:
         self._given: set[str] = set()
 
-    def keep(self, wanted: str, report: ImportReport, source: Part) -> str:
+    def preserve(self, wanted: str, report: ImportReport, source: Part) -> str:
         """Allocate a name for an object that has one in the source. Report it if the name must change."""
-        name = self.invent(wanted)
+        name = self.allocate(wanted)
         if name != wanted:
-            report.differs(source, warning("import_renamed", source=source.title, name=name))
+            report.mark_changed(source, warning("import_renamed", source=source.title, name=name))
         return name
 
-    def invent(self, wanted: str) -> str:
+    def allocate(self, wanted: str) -> str:
         """Allocate a valid name that is unique, ignoring case."""
-        base = usable_name(wanted)
+        base = sanitize_name(wanted)
         names = itertools.chain([base], (f"{base[:55]}-{number}" for number in itertools.count(2)))
         name = next(name for name in names if name.casefold() not in self._given)
         self._given.add(name.casefold())
@@ -97,10 +97,10 @@ class Drafts(MutableState):
     report: ImportReport
     resources: dict[str, DraftResource] = {}
     groups: dict[str, DraftGroup] = {}
-    resource_names: Names = field(default_factory=Names)
-    group_names: Names = field(default_factory=Names)
+    resource_names: NameAllocator = field(default_factory=NameAllocator)
+    group_names: NameAllocator = field(default_factory=NameAllocator)
     checks: dict[str, CheckSettings] = {}
-    check_names: Names = field(default_factory=Names)
+    check_names: NameAllocator = field(default_factory=NameAllocator)
 
     def group_of(self, resource: str) -> str:
         """Return the name of the group that contains the resource."""
@@ -119,19 +119,19 @@ class Drafts(MutableState):
         left.banned |= gone.banned
         left.unlabelled |= gone.unlabelled
         for setting, names in gone.needs.items():
-            left.need(setting, *names)
+            left.require(setting, *names)
         left.stickiness += gone.stickiness
         left.demand.update(gone.demand)
         for node, score in gone.scores.items():
             left.scores[node] = left.scores.get(node, 0) + score
 
-    def needs(self, resource: str, other: str) -> bool:
+    def depends_on(self, resource: str, other: str) -> bool:
         """Return True if a resource depends on another, directly or transitively."""
         return other in reachable(
             resource, lambda at: [*self.resources[at].depends_on, *self.resources[at].starts_after]
         )
 
-    def waits(self, group: str, other: str) -> bool:
+    def waits_for(self, group: str, other: str) -> bool:
         """Return True if a group waits for another, directly or transitively."""
         return other in reachable(
             group, lambda at: [*self.groups[at].waits_for, *self.groups[at].needs.get("needs_copy_of", ())]
@@ -177,17 +177,17 @@ def reachable(start: str, following: Callable[[str], list[str]]) -> set[str]:
     return seen
 
 
-def usable_name(name: str) -> str:
+def sanitize_name(name: str) -> str:
     """Return a valid Quorate name. Invalid characters become hyphens."""
     return _UNUSABLE.sub("-", name).strip("._-")[:63].rstrip("._-") or "unnamed"
 
 
-def milliseconds(text: str) -> int | None:
+def parse_duration_ms(text: str) -> int | None:
     """Parse a duration such as `20s`, `2min` or `30` (seconds) into milliseconds. Return None if invalid."""
     found = _TIME.fullmatch(text.strip())
     return round(float(found[1]) * _UNIT_MS[(found[2] or "s").lower()]) if found else None
 
 
-def whole_number(text: str) -> int | None:
+def parse_unsigned(text: str) -> int | None:
     """Parse an unsigned integer. Return None if it is invalid."""
     return int(text) if re.fullmatch(r"[0-9]{1,15}", text) else None

@@ -9,10 +9,10 @@ from __future__ import annotations
 import ipaddress
 from typing import Final
 
-from quorate.importers.drafts import DraftGroup, DraftResource, Drafts, milliseconds
-from quorate.importers.keepalived_checks import Tracking
-from quorate.importers.keepalived_tree import Statement, read_statements
-from quorate.importers.report import Imported, ImportReport
+from quorate.importers.drafts import DraftGroup, DraftResource, Drafts, parse_duration_ms
+from quorate.importers.keepalived_checks import CheckBuilder
+from quorate.importers.keepalived_tree import Statement, parse_statements
+from quorate.importers.report import ImportReport, ImportResult
 from quorate.model.problems import Refused, error, warning
 from quorate.schema.configuration import Configuration, Settings
 
@@ -44,12 +44,12 @@ MAX_DELAY_S: Final = 1000
 """The maximum preempt_delay that keepalived allows."""
 
 
-def import_keepalived(text: str, name: str) -> Imported:
+def import_keepalived(text: str, name: str) -> ImportResult:
     """Return the configuration file for a keepalived.conf, with a report. Raises Refused.
 
     `name` is the file's name.
     """
-    root = read_statements(text)
+    root = parse_statements(text)
     report = ImportReport(root)
     drafts, instances = Drafts(report), root.all("vrrp_instance")
     scripts = {one.take(): one for one in root.all("vrrp_script")}
@@ -57,58 +57,58 @@ def import_keepalived(text: str, name: str) -> Imported:
     for one in root.entries("global_defs"):
         if one.name == "script_user" and one.take():
             user = one.take()
-            report.carried(one, "the user of checks")
+            report.mark_imported(one, "the user of checks")
         else:
             _report_other(report, one)
-    tracking = Tracking(drafts, scripts, user)
+    tracking = CheckBuilder(drafts, scripts, user)
     groups = {one.take(): group for one in instances if (group := _add_instance(drafts, one, tracking))}
     for sync in root.all("vrrp_sync_group"):
         _add_sync_group(drafts, sync, groups, tracking)
     for other in root.all("virtual_server", "virtual_server_group"):
-        report.left_out(other, warning("import_virtual_server", name=other.title))
+        report.mark_skipped(other, warning("import_virtual_server", name=other.title))
     for other in root.all("include"):
-        report.left_out(other, warning("import_include", files=other.take()))
+        report.mark_skipped(other, warning("import_include", files=other.take()))
     if not instances:
         raise Refused([error("import_no_instances"), *report.problems()])
-    report.differs(instances[0], warning("import_majority"))
+    report.mark_changed(instances[0], warning("import_majority"))
     return report.finish(Configuration(checks=drafts.checks, groups=drafts.entries([])), name)
 
 
-def _add_instance(drafts: Drafts, instance: Statement, tracking: Tracking) -> str:
+def _add_instance(drafts: Drafts, instance: Statement, tracking: CheckBuilder) -> str:
     """Add a group with an instance's addresses, and return its name. Return "" if it has no address."""
     report, interface = drafts.report, instance.last("interface")
     device = interface.take() if interface is not None else ""
     entries = instance.entries("virtual_ipaddress", "virtual_ipaddress_excluded")
     addresses = [(one, properties) for one in entries if (properties := _address(one, device))]
     if not addresses:
-        report.left_out(instance, warning("import_constraint_unclear", name=instance.title, missing="an address"))
+        report.mark_skipped(instance, warning("import_constraint_unclear", name=instance.title, missing="an address"))
         return ""
-    name = drafts.group_names.keep(instance.take(), report, instance)
+    name = drafts.group_names.preserve(instance.take(), report, instance)
     group = drafts.groups[name] = DraftGroup(instance, settings=_failback(report, instance, name))
-    report.carried(instance, f"group {name}")
+    report.mark_imported(instance, f"group {name}")
     for address, properties in addresses:
-        resource = drafts.resource_names.invent(f"{name}-address")
+        resource = drafts.resource_names.allocate(f"{name}-address")
         drafts.resources[resource] = DraftResource("ip_address", properties)
         group.members.append(resource)
-        report.carried(address, f"resource {resource} in group {name}")
+        report.mark_imported(address, f"resource {resource} in group {name}")
     own_addresses = list(group.members)
     for route in instance.entries("virtual_routes"):
         if not (properties := _route(route)):
-            report.left_out(route)
+            report.mark_skipped(route)
             continue
-        resource = drafts.resource_names.invent(f"{name}-route")
+        resource = drafts.resource_names.allocate(f"{name}-route")
         drafts.resources[resource] = DraftResource(ROUTE_TYPE, properties, depends_on=[*own_addresses])
         group.members.append(resource)
-        report.carried(route, f"resource {resource} in group {name}")
-        report.differs(route, warning("import_route", name=resource))
+        report.mark_imported(route, f"resource {resource} in group {name}")
+        report.mark_changed(route, warning("import_route", name=resource))
     tracking.add(instance, name)
     if interface is not None:
         tracking.add_link(name, interface, device)
-    for one in (*instance.inside, *instance.entries("authentication")):
+    for one in (*instance.children, *instance.entries("authentication")):
         _report_other(report, one)
     for peer in instance.entries("unicast_peer"):
         if _read_address(peer.name) is not None:
-            report.unneeded(peer)
+            report.mark_unneeded(peer)
     return name
 
 
@@ -133,9 +133,9 @@ def _route(statement: Statement) -> Settings:
     """Return the properties for the Route agent, or nothing if the agent cannot express the route."""
     tokens, found = statement.take_all(), Settings()
     while tokens:
-        word = tokens.pop(0)
+        token = tokens.pop(0)
         name, value = (
-            (ROUTE_KEYWORDS[word], tokens.pop(0)) if word in ROUTE_KEYWORDS and tokens else ("destination", word)
+            (ROUTE_KEYWORDS[token], tokens.pop(0)) if token in ROUTE_KEYWORDS and tokens else ("destination", token)
         )
         value = "0.0.0.0/0" if value == "default" else value
         if name in found or (name not in {"device", "table"} and _read_address(value) is None):
@@ -149,23 +149,23 @@ def _failback(report: ImportReport, instance: Statement, name: str) -> Settings:
     state, stays, delay = instance.last("state"), instance.last("nopreempt"), instance.last("preempt_delay")
     role = state.take() if state is not None else "BACKUP"
     if state is not None and role in {"MASTER", "BACKUP"}:
-        report.unneeded(state)
+        report.mark_unneeded(state)
     if role == "MASTER":
         for ignored in filter(None, (stays, delay)):
-            report.unused(ignored, "which keepalived ignores with state MASTER")
+            report.mark_unused(ignored, "which keepalived ignores with state MASTER")
         return {"auto_failback_type": 1}
     if stays is not None:
-        report.carried(stays, f"group {name} has no failback")
+        report.mark_imported(stays, f"group {name} has no failback")
         return {}
     settings: Settings = {"auto_failback_type": 1}
-    delay_ms = milliseconds(delay.take()) if delay is not None else None
+    delay_ms = parse_duration_ms(delay.take()) if delay is not None else None
     if delay is not None and delay_ms is not None and delay_ms <= MAX_DELAY_S * 1000:
         settings["failback_stable_s"] = delay_ms // 1000
-        report.carried(delay, f"failback_stable_s of group {name}")
+        report.mark_imported(delay, f"failback_stable_s of group {name}")
     return settings
 
 
-def _add_sync_group(drafts: Drafts, sync: Statement, groups: dict[str, str], tracking: Tracking) -> None:
+def _add_sync_group(drafts: Drafts, sync: Statement, groups: dict[str, str], tracking: CheckBuilder) -> None:
     """Merge the groups of all instances in a sync group. `groups` maps instance names to group names."""
     report, members = drafts.report, list[str]()
     for entry in sync.entries("group"):
@@ -174,19 +174,19 @@ def _add_sync_group(drafts: Drafts, sync: Statement, groups: dict[str, str], tra
             if instance in groups:
                 members.append(groups.pop(instance))  # an instance can be in only one sync group
             else:
-                report.differs(entry, warning("import_setting", setting=f"the member {instance}", name=sync.title))
+                report.mark_changed(entry, warning("import_setting", setting=f"the member {instance}", name=sync.title))
     if not members:
-        report.left_out(sync, warning("import_constraint_unclear", name=sync.title, missing="its instances"))
+        report.mark_skipped(sync, warning("import_constraint_unclear", name=sync.title, missing="its instances"))
         return
-    name = drafts.group_names.keep(sync.take(), report, sync)
+    name = drafts.group_names.preserve(sync.take(), report, sync)
     if len({tuple(map(drafts.groups[member].settings.get, FAILBACK)) for member in members}) > 1:
-        report.differs(sync, warning("import_sync_failback", name=name))
+        report.mark_changed(sync, warning("import_sync_failback", name=name))
     drafts.groups[name] = DraftGroup(sync)
     for member in members:
         drafts.merge(member, name)
     tracking.add(sync, name)
-    report.carried(sync, f"group {name} with the addresses of {', '.join(members)}")
-    for one in sync.inside:
+    report.mark_imported(sync, f"group {name} with the addresses of {', '.join(members)}")
+    for one in sync.children:
         _report_other(report, one)
 
 
@@ -195,15 +195,15 @@ def _report_other(report: ImportReport, statement: Statement) -> None:
     name = statement.holder
     if statement.name in PROTOCOL_VALUES:
         statement.take()
-        report.unneeded(statement)
+        report.mark_unneeded(statement)
     elif statement.name in PROTOCOL_FLAGS:
-        report.unneeded(statement)
+        report.mark_unneeded(statement)
     elif statement.name == "priority":
         statement.take()
-        report.differs(statement, warning("import_priorities", name=name))
+        report.mark_changed(statement, warning("import_priorities", name=name))
     elif statement.name in NOTIFY:
-        report.left_out(statement, warning("import_notify", setting=statement.name, name=name))
+        report.mark_skipped(statement, warning("import_notify", setting=statement.name, name=name))
     elif statement.name in MAIL:
-        report.left_out(statement, warning("import_mail", setting=statement.name))
+        report.mark_skipped(statement, warning("import_mail", setting=statement.name))
     elif statement.name == "use_vmac":
-        report.left_out(statement, warning("import_mac_address", name=name))
+        report.mark_skipped(statement, warning("import_mac_address", name=name))

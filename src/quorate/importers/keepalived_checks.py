@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Callable
 from typing import Final
 
-from quorate.importers.drafts import Drafts, milliseconds, whole_number
+from quorate.importers.drafts import Drafts, parse_duration_ms, parse_unsigned
 from quorate.importers.keepalived_tree import Statement
 from quorate.importers.report import ImportReport
 from quorate.model.checks import RANGES, read_target
@@ -18,13 +18,13 @@ from quorate.schema.checks import CheckSettings
 LINK_INTERVAL_MS: Final = 500
 """keepalived detects a lost link immediately, so the check polls often."""
 _QUOTED: Final = re.compile(r"'[^']*'|\"[^\"]*\"")
-_FOR_A_SHELL: Final = re.compile(r"[|&;<>()$`*?#~\\'\"]")
-_OF_A_SHELL: Final = {"exit", "exec", "eval", "cd", ".", ":", "!", "[[", "source", "command", "type"}
+_SHELL_SYNTAX: Final = re.compile(r"[|&;<>()$`*?#~\\'\"]")
+_SHELL_BUILTINS: Final = {"exit", "exec", "eval", "cd", ".", ":", "!", "[[", "source", "command", "type"}
 """Shell builtins and keywords."""
 _READS_COMMAND_LINES: Final = re.compile(r"\b(?:pgrep|pkill|ps)\s")
 
 
-class Tracking:
+class CheckBuilder:
     """Creates one check per tracked script or interface, however many instances track it."""
 
     def __init__(self, drafts: Drafts, scripts: dict[str, Statement], user: str) -> None:
@@ -41,7 +41,7 @@ class Tracking:
                 continue
             if (settings := _read_script(report, source, self._user)) is not None:
                 self._need(group, entry, entry.name, settings)
-                report.differs(source, warning("import_check", name=entry.name, user=settings.user))
+                report.mark_changed(source, warning("import_check", name=entry.name, user=settings.user))
         for entry in block.entries("track_interface"):
             if _is_usable(report, entry, None):
                 self.add_link(group, entry, entry.name)
@@ -56,26 +56,26 @@ class Tracking:
                 group, source, target, CheckSettings(targets=(target,), interval_ms=LINK_INTERVAL_MS, failures=1)
             )
         else:
-            self._drafts.report.left_out(source)
+            self._drafts.report.mark_skipped(source)
 
     def _need(self, group: str, source: Statement, key: str, settings: CheckSettings) -> None:
         if key not in self._names:
-            self._names[key] = self._drafts.check_names.invent(key)
+            self._names[key] = self._drafts.check_names.allocate(key)
         self._drafts.checks[self._names[key]] = settings
-        self._drafts.groups[group].need("needs_checks", self._names[key])
-        self._drafts.report.carried(source, f"check {self._names[key]}, which the group needs")
+        self._drafts.groups[group].require("needs_checks", self._names[key])
+        self._drafts.report.mark_imported(source, f"check {self._names[key]}, which the group needs")
 
 
 def _is_usable(report: ImportReport, entry: Statement, weight: Statement | None) -> bool:
     """Report the entry and return False if its result is reversed. Report a weight, because checks have none."""
     if "reverse" in (*entry.arguments, *(weight.arguments if weight else ())):
-        report.left_out(entry)
+        report.mark_skipped(entry)
         return False
     of_script = weight.take() if weight is not None else "0"
     if weight is not None:
         weight.accept()
     if (points := entry.take_after("weight") or of_script) != "0":
-        report.differs(entry, warning("import_weight", name=entry.name, weight=points))
+        report.mark_changed(entry, warning("import_weight", name=entry.name, weight=points))
     return True
 
 
@@ -89,21 +89,21 @@ def _read_script(report: ImportReport, source: Statement, user: str) -> CheckSet
         # Pass the command in the environment: in the shell's arguments, `pgrep -f` would always match itself. Use Bash,
         # because keepalived's samples use /dev/tcp.
         argv = [f"SCRIPT={text}", "/bin/bash", "-c", 'eval "$SCRIPT"']
-        report.differs(command, warning("import_script_shell", name=name))
+        report.mark_changed(command, warning("import_script_shell", name=name))
         if _READS_COMMAND_LINES.search(text):
-            report.differs(command, warning("import_script_processes", name=name))
+            report.mark_changed(command, warning("import_script_processes", name=name))
     if (own_user := source.last("user")) is not None and own_user.take():
         user = own_user.take()
         own_user.accept()
-    interval_ms = _accepted(source.last("interval"), milliseconds, *RANGES["interval_ms"]) or 1000
-    timeout_ms = _accepted(source.last("timeout"), milliseconds, *RANGES["timeout_ms"]) or interval_ms
-    rise = _accepted(source.last("rise"), whole_number, *RANGES["failures"]) or 1
+    interval_ms = _accepted(source.last("interval"), parse_duration_ms, *RANGES["interval_ms"]) or 1000
+    timeout_ms = _accepted(source.last("timeout"), parse_duration_ms, *RANGES["timeout_ms"]) or interval_ms
+    rise = _accepted(source.last("rise"), parse_unsigned, *RANGES["failures"]) or 1
     return CheckSettings(
         targets=(COMMAND_PREFIX + shlex.join(argv if argv[0].startswith("/") else ["/usr/bin/env", *argv]),),
         user=user,
         interval_ms=interval_ms,
         timeout_ms=min(timeout_ms, RANGES["timeout_ms"][1]),
-        failures=_accepted(source.last("fall"), whole_number, *RANGES["failures"]) or 1,
+        failures=_accepted(source.last("fall"), parse_unsigned, *RANGES["failures"]) or 1,
         recovery_ms=min(rise * interval_ms, RANGES["recovery_ms"][1]),
     )
 
@@ -114,7 +114,7 @@ def _plain_argv(command: str) -> list[str]:
         argv = shlex.split(command)
     except ValueError:
         return []
-    return [] if _FOR_A_SHELL.search(_QUOTED.sub("", command)) or _OF_A_SHELL.intersection(argv[:1]) else argv
+    return [] if _SHELL_SYNTAX.search(_QUOTED.sub("", command)) or _SHELL_BUILTINS.intersection(argv[:1]) else argv
 
 
 def _accepted(statement: Statement | None, read: Callable[[str], int | None], minimum: int, maximum: int) -> int | None:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from quorate.importers.report import Tracked
+from quorate.importers.report import TrackedPart
 from quorate.model.problems import Refused, error
 from quorate.model.secret_rule import secrets_in_text
 
@@ -17,7 +17,7 @@ _VARIABLE: Final = re.compile(r"\$(\w+)=(.*)")
 _USE: Final = re.compile(r"\$\{?(\w+)\}?")
 
 
-class Statement(Tracked):
+class Statement(TrackedPart):
     """One statement: its name, arguments and nested statements. It tracks which arguments were read."""
 
     def __init__(self, name: str, line: int, parent: Statement | None = None) -> None:
@@ -25,7 +25,7 @@ class Statement(Tracked):
         self.name, self.parent = name, parent
         self.arguments: list[str] = []
         """The arguments after the name."""
-        self.inside: list[Statement] = []
+        self.children: list[Statement] = []
         self._taken: set[int] = set()
 
     def take(self) -> str:
@@ -48,7 +48,7 @@ class Statement(Tracked):
 
     def all(self, *names: str) -> list[Statement]:
         """Return the statements in the block with one of these names."""
-        return [one for one in self.inside if one.name in names]
+        return [one for one in self.children if one.name in names]
 
     def last(self, name: str) -> Statement | None:
         """Return the last statement in the block with this name."""
@@ -58,7 +58,7 @@ class Statement(Tracked):
         """Return the statements inside all blocks with one of these names, and accept the blocks themselves."""
         for block in self.all(*names):
             block.accept()
-        return [one for block in self.all(*names) for one in block.inside]
+        return [one for block in self.all(*names) for one in block.children]
 
     @property
     def title(self) -> str:
@@ -72,7 +72,7 @@ class Statement(Tracked):
 
     def parts(self) -> Sequence[Statement]:
         """Return the statements in the block."""
-        return self.inside
+        return self.children
 
     def unread_details(self) -> list[str]:
         """Return the unread arguments, as one string."""
@@ -86,7 +86,7 @@ def _shown(words: list[str]) -> str:
     return " ".join(words[: words.index("auth_pass") + 1] if "auth_pass" in words else words)
 
 
-def read_statements(text: str) -> Statement:
+def parse_statements(text: str) -> Statement:
     """Parse the file into a root statement. Raise Refused if braces do not match."""
     root = Statement("", 0)
     blocks, variables = [root], dict[str, str]()
@@ -99,26 +99,26 @@ def read_statements(text: str) -> Statement:
         current: Statement | None = None
         for word in _TOKEN.findall(line):
             if word in {'"', "'"}:
-                raise _wrong(number, "a quotation mark has no partner")
+                raise _syntax_error(number, "a quotation mark has no partner")
             if word == "{":
                 # The brace can be on the line after the block's name.
-                opened = current or (blocks[-1].inside[-1] if blocks[-1].inside else None)
+                opened = current or (blocks[-1].children[-1] if blocks[-1].children else None)
                 if opened is None or len(blocks) > MAX_DEPTH:
-                    raise _wrong(number, "a block has no name")
+                    raise _syntax_error(number, "a block has no name")
                 blocks.append(opened)
                 current = None
             elif word == "}":
                 if len(blocks) == 1:
-                    raise _wrong(number, "a closing bracket has no partner")
+                    raise _syntax_error(number, "a closing bracket has no partner")
                 blocks.pop()
                 current = None
             elif current is None:
                 current = Statement(_unquoted(word), number, blocks[-1])
-                blocks[-1].inside.append(current)
+                blocks[-1].children.append(current)
             else:
                 current.arguments.append(_unquoted(word))
     if len(blocks) > 1:
-        raise _wrong(blocks[-1].line, "this block does not end")
+        raise _syntax_error(blocks[-1].line, "this block does not end")
     return root
 
 
@@ -127,7 +127,7 @@ def _unquoted(word: str) -> str:
     return word[1:-1] if word[0] in "\"'" else word
 
 
-def _wrong(line: int, problem: str) -> Refused:
+def _syntax_error(line: int, problem: str) -> Refused:
     return Refused([error("import_not_keepalived", where=f"line {line}", problem=problem)])
 
 

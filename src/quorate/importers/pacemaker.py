@@ -8,21 +8,27 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.importers.cib_tree import Element, read_cib
-from quorate.importers.cib_values import pairs
-from quorate.importers.drafts import DraftGroup, Drafts, milliseconds, whole_number
+from quorate.importers.cib_tree import Element, parse_cib
+from quorate.importers.cib_values import read_pairs
+from quorate.importers.drafts import DraftGroup, Drafts, parse_duration_ms, parse_unsigned
 from quorate.importers.pacemaker_alerts import alert_receivers
 from quorate.importers.pacemaker_clouds import route_addresses
-from quorate.importers.pacemaker_cluster import add_proof, is_opt_in, read_nodes, read_options, uses_amounts
+from quorate.importers.pacemaker_cluster import (
+    is_opt_in,
+    read_nodes,
+    read_options,
+    set_required_proof,
+    uses_utilization,
+)
 from quorate.importers.pacemaker_constraints import Member, Members, add_colocations, add_orders
 from quorate.importers.pacemaker_disks import complete_disks
 from quorate.importers.pacemaker_fencing import fence_devices
 from quorate.importers.pacemaker_locations import add_locations, choose_owners
 from quorate.importers.pacemaker_primitives import Primitive
-from quorate.importers.pacemaker_resources import add_meta, add_operations, read_amounts
+from quorate.importers.pacemaker_resources import add_meta, add_operations, read_utilization
 from quorate.importers.pacemaker_rules import NodeAttributes
-from quorate.importers.pacemaker_types import FindType, NewResource, new_replicated, new_resource
-from quorate.importers.report import Imported, ImportReport
+from quorate.importers.pacemaker_types import FindType, ResourceBuilder, convert_primitive, convert_promotable
+from quorate.importers.report import ImportReport, ImportResult
 from quorate.model.base import replace
 from quorate.model.problems import warning
 from quorate.model.resources.replicated_disks import REPLICATED_DISK
@@ -41,9 +47,9 @@ DEFAULTS: Final = (
 PINGS: Final = ([("ocf", "ping")], [("ocf", "pingd")])
 
 
-def import_pacemaker(data: bytes, name: str, find_type: FindType) -> Imported:
+def import_pacemaker(data: bytes, name: str, find_type: FindType) -> ImportResult:
     """Return the configuration file for a CIB, with a report. `name` is the file's name. Raises Refused."""
-    cib = read_cib(data)
+    cib = parse_cib(data)
     reader = _Resources(cib, find_type)
     drafts, report, options, constraints = reader.drafts, reader.drafts.report, reader.options, cib.first("constraints")
     nodes = list(reader.nodes)
@@ -57,7 +63,7 @@ def import_pacemaker(data: bytes, name: str, find_type: FindType) -> Imported:
     route_addresses(drafts)
     choose_owners(drafts, nodes)
     complete_disks(drafts, reader.disks, nodes)
-    add_proof(drafts, cib, options, devices, nodes)
+    set_required_proof(drafts, cib, options, devices, nodes)
     for node, settings in reader.nodes.items():
         if labels := [label for label, labelled in reader.attributes.labels.items() if node in labelled]:
             settings["labels"] = [*labels]
@@ -80,25 +86,27 @@ class _Resources:
         self.options = read_options(self._report, cib)
         self.nodes = read_nodes(self._report, cib.first("nodes"), self.options)
         named = {one.take("uname") or one.take("id"): one for one in cib.first("nodes").all("node")}
-        self.attributes = NodeAttributes({n: pairs(self._report, "instance_attributes", named[n]) for n in self.nodes})
+        self.attributes = NodeAttributes(
+            {n: read_pairs(self._report, "instance_attributes", named[n]) for n in self.nodes}
+        )
         self.fences: list[Primitive] = []
         self.disks: dict[str, str] = {}
         """The DRBD resource name of each Replicated Disk, by resource name."""
         self.fence_clones: dict[str, str] = {}
         """The id of the fence device in each clone, by clone id."""
-        defaults = pairs(self._report, "meta_attributes", cib.first("op_defaults"))
-        self._limit = defaults.get("timeout")
-        if self._limit is not None and milliseconds(self._limit.value):
-            self._limit.part.accept()
+        defaults = read_pairs(self._report, "meta_attributes", cib.first("op_defaults"))
+        self._default_timeout = defaults.get("timeout")
+        if self._default_timeout is not None and parse_duration_ms(self._default_timeout.value):
+            self._default_timeout.part.accept()
         if "record-pending" in defaults:
-            self._report.unneeded(defaults["record-pending"].part)
+            self._report.mark_unneeded(defaults["record-pending"].part)
 
     def add(self, element: Element) -> None:
         """Add a primitive, a group or a clone."""
         inner = element.first("group") if element.tag == "clone" and element.all("group") else element
         inside = [element] if element.tag == "primitive" else inner.all("primitive")
         primitives = [Primitive(self._report, self._cib, one) for one in inside]
-        fences = [one for one in primitives if one.family == "stonith"]
+        fences = [one for one in primitives if one.resource_class == "stonith"]
         if element.tag in {"primitive", "group"}:
             self.fences += fences
             self._add_group(element, element, [one for one in primitives if one not in fences])
@@ -107,7 +115,7 @@ class _Resources:
             self.fence_clones[element.take("id")] = fences[0].id
             element.accept()
             inner.accept()
-        elif element.tag == "clone" and [(one.family, one.agent) for one in primitives] in PINGS:
+        elif element.tag == "clone" and [(one.resource_class, one.agent) for one in primitives] in PINGS:
             inner.accept()
             self.attributes.add_ping(self.drafts, element, primitives[0])
         elif element.tag == "clone" and (instances := self._instances(element, primitives)):
@@ -121,17 +129,17 @@ class _Resources:
             agents = dict.fromkeys(one.take("type") for one in element.walk() if one.tag == "primitive")
             name = f"{element.title} ({', '.join(agents)})" if any(agents) else element.title
             why = warning("import_drbd_form", name=name) if "drbd" in agents else warning("import_copies", name=name)
-            self._report.left_out(element, why)
+            self._report.mark_skipped(element, why)
 
     def _instances(self, clone: Element, primitives: list[Primitive]) -> int | str:
         """Return a clone's number of instances, or 0 if its instances differ or a type cannot be cloned."""
-        meta, scratch = pairs(self._report, "meta_attributes", clone), ImportReport(clone)
+        meta, scratch = read_pairs(self._report, "meta_attributes", clone), ImportReport(clone)
         values = {name: pair.value for name, pair in meta.items()}
-        if any(name in meta and meta[name].truth is not False for name in ("promotable", "globally-unique")):
+        if any(name in meta and meta[name].as_bool is not False for name in ("promotable", "globally-unique")):
             return 0
-        made = [new_resource(scratch, self._find_type, one, one.id) for one in primitives]
+        made = [convert_primitive(scratch, self._find_type, one, one.id) for one in primitives]
         fit = (one is not None and one.manifest and one.manifest.allows_copies(one.draft.properties) for one in made)
-        maximum = whole_number(values.get("clone-max", str(len(self.nodes))))
+        maximum = parse_unsigned(values.get("clone-max", str(len(self.nodes))))
         if not made or not all(fit) or not maximum or values.get("clone-node-max", "1") != "1":
             return 0
         return "all" if maximum >= len(self.nodes) else maximum
@@ -150,10 +158,10 @@ class _Resources:
             return
         name, group = self._new_group(outer)
         group.settings |= {"copies": instances} if instances else {}
-        ordered = pairs(self._report, "meta_attributes", element).get("ordered")
-        in_order = ordered is None or ordered.truth is not False
-        interleave = pairs(self._report, "meta_attributes", outer).get("interleave")
-        member = Member((), (), copied=instances not in {0, 1}, interleaves=bool(interleave and interleave.truth))
+        ordered = read_pairs(self._report, "meta_attributes", element).get("ordered")
+        in_order = ordered is None or ordered.as_bool is not False
+        interleave = read_pairs(self._report, "meta_attributes", outer).get("interleave")
+        member = Member((), (), cloned=instances not in {0, 1}, interleaves=bool(interleave and interleave.as_bool))
         for primitive, resource in made:
             resource.draft.depends_on += group.members[-1:] if in_order else []
             self._add_member(name, group, primitive, resource)
@@ -162,15 +170,17 @@ class _Resources:
         for whole in (one for one in dict.fromkeys((outer, element)) if one.tag != "primitive"):
             first, last = (names[:1], names[-1:]) if in_order else (names, names)
             self.members[whole.take("id")] = replace(member, first=first, last=last)
-            self._report.carried(whole, f"group {name}" + (f" with copies={instances}" if instances else ""))
+            self._report.mark_imported(whole, f"group {name}" + (f" with copies={instances}" if instances else ""))
 
-    def _new_resource(self, primitive: Primitive) -> NewResource | None:
-        made = new_resource(self._report, self._find_type, primitive, self._name(primitive))
+    def _new_resource(self, primitive: Primitive) -> ResourceBuilder | None:
+        made = convert_primitive(self._report, self._find_type, primitive, self._name(primitive))
         if made is None:
             return None
         only_once = made.manifest is not None and made.manifest.has(Characteristic.SINGLE_CLUSTER_INSTANCE)
         if only_once and any(other.type == made.draft.type for other in self.drafts.resources.values()):
-            self._report.left_out(primitive.element, warning("import_twice", name=primitive.id, type=made.draft.type))
+            self._report.mark_skipped(
+                primitive.element, warning("import_twice", name=primitive.id, type=made.draft.type)
+            )
             return None
         self.drafts.resources[made.name] = made.draft
         return made
@@ -178,10 +188,10 @@ class _Resources:
     def _add_replicated(self, clone: Element, primitive: Primitive) -> bool:
         """Add a promotable clone as a replicated resource. Return False if no type supports it."""
         meta = primitive.meta()
-        promotable = clone.tag == "master" or ("promotable" in meta and meta["promotable"].truth)
+        promotable = clone.tag == "master" or ("promotable" in meta and meta["promotable"].as_bool)
         if not promotable or any(meta[one].value != "1" for one in ("promoted-max", "master-max") if one in meta):
             return False
-        made = new_replicated(self._report, self._find_type, primitive, self._name(primitive))
+        made = convert_promotable(self._report, self._find_type, primitive, self._name(primitive))
         if made is None:
             return False
         self.drafts.resources[made.name] = made.draft
@@ -191,20 +201,22 @@ class _Resources:
         self._add_member(name, group, primitive, made)
         for own in (primitive.id, clone.take("id")):
             self.members[own] = Member((made.name,), (made.name,), replicated=True)
-        self._report.carried(clone, f"group {name}, which runs where the primary is")
+        self._report.mark_imported(clone, f"group {name}, which runs where the primary is")
         return True
 
     def _name(self, primitive: Primitive) -> str:
-        return self.drafts.resource_names.keep(primitive.id, self._report, primitive.element)
+        return self.drafts.resource_names.preserve(primitive.id, self._report, primitive.element)
 
     def _new_group(self, element: Element) -> tuple[str, DraftGroup]:
-        name = self.drafts.group_names.keep(element.take("id"), self._report, element)
+        name = self.drafts.group_names.preserve(element.take("id"), self._report, element)
         self.drafts.groups[name] = DraftGroup(element)
         return name, self.drafts.groups[name]
 
-    def _add_member(self, name: str, group: DraftGroup, primitive: Primitive, made: NewResource) -> None:
+    def _add_member(self, name: str, group: DraftGroup, primitive: Primitive, made: ResourceBuilder) -> None:
         group.members.append(made.name)
         add_meta(made, primitive.meta(), group, len(self.nodes))
-        add_operations(made, primitive, self._limit)
-        group.demand.update(read_amounts(self._report, primitive.amounts(), used=uses_amounts(self.options)))
-        self._report.carried(primitive.element, f"resource {made.name} in group {name} ({made.draft.type})")
+        add_operations(made, primitive, self._default_timeout)
+        group.demand.update(
+            read_utilization(self._report, primitive.utilization(), used=uses_utilization(self.options))
+        )
+        self._report.mark_imported(primitive.element, f"resource {made.name} in group {name} ({made.draft.type})")

@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.importers.cib_tree import Element
-from quorate.importers.cib_values import pairs
-from quorate.importers.drafts import Names
+from quorate.importers.cib_values import read_pairs
+from quorate.importers.drafts import NameAllocator
 from quorate.importers.report import ImportReport
 from quorate.model.problems import warning
 from quorate.schema.configuration import AlertReceiverEntry
@@ -21,20 +21,20 @@ USER: Final = "hacluster"
 
 def alert_receivers(report: ImportReport, section: Element) -> dict[str, AlertReceiverEntry]:
     """Return the alert receivers by name."""
-    found, names = {}, Names()
+    found, names = {}, NameAllocator()
     for alert in section.all("alert"):
-        enabled = pairs(report, "meta_attributes", alert).get("enabled")
-        if enabled is not None and enabled.truth is False:
-            report.unused(alert, "which is disabled")
+        enabled = read_pairs(report, "meta_attributes", alert).get("enabled")
+        if enabled is not None and enabled.as_bool is False:
+            report.mark_unused(alert, "which is disabled")
             continue
-        if enabled is not None and enabled.truth:
-            report.unneeded(enabled.part)
-        name, path = names.keep(alert.take("id"), report, alert), alert.take("path")
+        if enabled is not None and enabled.as_bool:
+            report.mark_unneeded(enabled.part)
+        name, path = names.preserve(alert.take("id"), report, alert), alert.take("path")
         found[name] = AlertReceiverEntry(way="command", target=path, user=USER)
-        report.carried(alert, f"alert receiver {name}")
-        report.differs(alert, warning("import_alert_data", name=name, program=path, user=USER))
+        report.mark_imported(alert, f"alert receiver {name}")
+        report.mark_changed(alert, warning("import_alert_data", name=name, program=path, user=USER))
         for recipient in alert.all("recipient"):
-            report.left_out(recipient, warning("import_recipient", recipient=recipient.take("value"), name=name))
-        for pair in pairs(report, "instance_attributes", alert).values():  # any value can be a secret
-            report.left_out(pair.part, warning("import_setting", setting=pair.name, name=alert.title))
+            report.mark_skipped(recipient, warning("import_recipient", recipient=recipient.take("value"), name=name))
+        for pair in read_pairs(report, "instance_attributes", alert).values():  # any value can be a secret
+            report.mark_skipped(pair.part, warning("import_setting", setting=pair.name, name=alert.title))
     return found

@@ -18,8 +18,8 @@ def route_addresses(drafts: Drafts) -> None:
         for member, one in members.items():
             address = one.properties.get("address")
             if one.type == "cloud_address" and all(other.properties["address"] != address for other in addresses):
-                added = drafts.resource_names.invent(f"{member}-address")
+                added = drafts.resource_names.allocate(f"{member}-address")
                 drafts.resources[added] = DraftResource("ip_address", {"address": address, "way": "routed"})
                 group.members.append(added)
                 one.depends_on.append(added)
-        drafts.report.differs(group.source, warning("import_routed", name=name))
+        drafts.report.mark_changed(group.source, warning("import_routed", name=name))

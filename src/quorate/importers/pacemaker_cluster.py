@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.importers.cib_tree import Element
-from quorate.importers.cib_values import FALSE, TRUE, Pairs, pairs
+from quorate.importers.cib_values import FALSE, TRUE, Pairs, read_pairs
 from quorate.importers.drafts import DraftResource, Drafts
-from quorate.importers.pacemaker_fencing import fences_nodes
-from quorate.importers.pacemaker_resources import read_amounts
+from quorate.importers.pacemaker_fencing import is_fencing_enabled
+from quorate.importers.pacemaker_resources import read_utilization
 from quorate.importers.report import ImportReport
 from quorate.model.problems import warning
 from quorate.model.resources.replicated_disks import REPLICATED_DISK, is_replicated_device
@@ -22,7 +22,7 @@ INTERNAL_OPTIONS: Final = {
     *("pe-warn-series-max", "pe-input-series-max", "pe-error-series-max", "stop-orphan-actions", "concurrent-fencing"),
 }
 """Options that concern only Pacemaker's own daemons, whatever their values."""
-EQUAL_OPTIONS: Final = {
+EQUIVALENT_OPTIONS: Final = {
     "no-quorum-policy": ("stop",),
     "placement-strategy": ("default",),
     "node-health-strategy": ("none",),
@@ -38,32 +38,32 @@ EQUAL_OPTIONS: Final = {
     "shutdown-lock": FALSE,
 }
 """Option values, in lowercase, that match Quorate's own behavior."""
-WITHOUT_PROOF: Final = ("ip_address", "postgresql", "redis", "ocf-replicated:")
+LEASE_ONLY_TYPES: Final = ("ip_address", "postgresql", "redis", "ocf-replicated:")
 """Prefixes of the types that need only lease expiry, not fencing, before they start elsewhere."""
 
 
 def read_options(report: ImportReport, cib: Element) -> Pairs:
     """Return the cluster options. Those without effect are reported as not needed."""
-    options = pairs(report, "cluster_property_set", cib.first("crm_config"))
+    options = read_pairs(report, "cluster_property_set", cib.first("crm_config"))
     for pair in options.values():
         value = pair.value.lower()
-        if pair.name in INTERNAL_OPTIONS or value in EQUAL_OPTIONS.get(pair.name, ()):
-            report.unneeded(pair.part)
+        if pair.name in INTERNAL_OPTIONS or value in EQUIVALENT_OPTIONS.get(pair.name, ()):
+            report.mark_unneeded(pair.part)
         elif pair.name == "no-quorum-policy":
-            report.left_out(pair.part, warning("import_quorum_policy", policy=pair.value))
-        elif pair.name == "symmetric-cluster" and pair.truth is False:
-            report.carried(pair.part, "possible_owners of all resources")
+            report.mark_skipped(pair.part, warning("import_quorum_policy", policy=pair.value))
+        elif pair.name == "symmetric-cluster" and pair.as_bool is False:
+            report.mark_imported(pair.part, "possible_owners of all resources")
         elif pair.name == "placement-strategy" and value in {"utilization", "balanced"}:
-            report.carried(pair.part, "capacity of nodes, and demand of groups")
+            report.mark_imported(pair.part, "capacity of nodes, and demand of groups")
     return options
 
 
 def is_opt_in(options: Pairs) -> bool:
     """Return True for an opt-in cluster, where resources run only on the nodes that their constraints name."""
-    return "symmetric-cluster" in options and options["symmetric-cluster"].truth is False
+    return "symmetric-cluster" in options and options["symmetric-cluster"].as_bool is False
 
 
-def uses_amounts(options: Pairs) -> bool:
+def uses_utilization(options: Pairs) -> bool:
     """Return True if the placement strategy compares utilization with node capacity."""
     return "placement-strategy" in options and options["placement-strategy"].value.lower() != "default"
 
@@ -73,40 +73,40 @@ def read_nodes(report: ImportReport, section: Element, options: Pairs) -> dict[s
     found: dict[str, Settings] = {}
     for node in section.all("node"):
         if node.take("type", "member") not in {"member", "normal"}:
-            report.left_out(node)
+            report.mark_skipped(node)
             continue
         name = node.take("uname") or node.take("id")
-        report.carried(node, f"node {name}, which must have the same name in the new cluster")
-        amounts = read_amounts(report, pairs(report, "utilization", node), used=uses_amounts(options))
-        found[name] = {"capacity": [f"{what}={amount}" for what, amount in amounts.items()]} if amounts else {}
-        for pair in pairs(report, "instance_attributes", node).values():
-            if pair.name in {"standby", "maintenance"} and pair.truth is False:
-                report.unneeded(pair.part)
+        report.mark_imported(node, f"node {name}, which must have the same name in the new cluster")
+        utilization = read_utilization(report, read_pairs(report, "utilization", node), used=uses_utilization(options))
+        found[name] = {"capacity": [f"{what}={amount}" for what, amount in utilization.items()]} if utilization else {}
+        for pair in read_pairs(report, "instance_attributes", node).values():
+            if pair.name in {"standby", "maintenance"} and pair.as_bool is False:
+                report.mark_unneeded(pair.part)
     if len(found) == 2:  # Corosync lets one of two nodes continue, and its settings are not in the CIB
-        report.differs(section, warning("import_witness"))
+        report.mark_changed(section, warning("import_witness"))
     return found
 
 
 def _needs_proof(resource: DraftResource) -> bool:
     is_replicated = resource.type == REPLICATED_DISK or is_replicated_device(str(resource.properties.get("device")))
-    return not (is_replicated or resource.type.startswith(WITHOUT_PROOF))
+    return not (is_replicated or resource.type.startswith(LEASE_ONLY_TYPES))
 
 
-def add_proof(
+def set_required_proof(
     drafts: Drafts, cib: Element, options: Pairs, devices: dict[str, FenceDeviceEntry], nodes: list[str]
 ) -> None:
     """Make groups require fencing if they did in Pacemaker. Report it if that is impossible, or newly needed."""
     report, option = drafts.report, options.get("fencing-enabled") or options.get("stonith-enabled")
-    part = option.part if option is not None and option.truth is not None else cib.first("crm_config")
+    part = option.part if option is not None and option.as_bool is not None else cib.first("crm_config")
     unfenced = [node for node in nodes if not any(node in device.plugs for device in devices.values())]
-    if not fences_nodes(options):
+    if not is_fencing_enabled(options):
         if not any(map(_needs_proof, drafts.resources.values())):
-            report.unneeded(part)
+            report.mark_unneeded(part)
         else:
-            report.differs(part, warning("import_proof_needed"))
+            report.mark_changed(part, warning("import_proof_needed"))
     elif unfenced or not devices:
-        report.differs(part, warning("import_unfenced", nodes=", ".join(unfenced) or "the nodes"))
+        report.mark_changed(part, warning("import_unfenced", nodes=", ".join(unfenced) or "the nodes"))
     else:
         for group in drafts.groups.values():
             group.settings["required_proof"] = "fenced"
-        report.carried(part, "required_proof of all groups")
+        report.mark_imported(part, "required_proof of all groups")

@@ -6,8 +6,8 @@ import itertools
 from typing import NamedTuple
 
 from quorate.importers.cib_tree import Element
-from quorate.importers.cib_values import ALWAYS, TRUE, read_score, read_truth
-from quorate.importers.drafts import Drafts, Names, reachable
+from quorate.importers.cib_values import INFINITY, TRUE, parse_bool, parse_score
+from quorate.importers.drafts import Drafts, NameAllocator, reachable
 from quorate.importers.pacemaker_resources import PRIMARY_ROLES
 from quorate.model.base import LocalValue
 from quorate.model.problems import quoted, warning
@@ -21,7 +21,7 @@ class Member(LocalValue):
     last: tuple[str, ...]
     """The resources that start last."""
     replicated: bool = False
-    copied: bool = False
+    cloned: bool = False
     interleaves: bool = False
     """True if an instance waits only for other clones' instances on its own node."""
 
@@ -50,13 +50,15 @@ def check_imported(drafts: Drafts, members: Members, constraint: Element, ids: l
     """Return True if all ids in a constraint were imported. Otherwise report the constraint."""
     missing = ", ".join(quoted(own) for own in ids if own not in members)
     if missing:
-        drafts.report.left_out(constraint, warning("import_constraint_unclear", name=constraint.title, missing=missing))
+        drafts.report.mark_skipped(
+            constraint, warning("import_constraint_unclear", name=constraint.title, missing=missing)
+        )
     return not missing
 
 
-def leave_out(drafts: Drafts, constraint: Element, feature: str) -> None:
+def report_unsupported(drafts: Drafts, constraint: Element, feature: str) -> None:
     """Report a constraint that uses a feature that Quorate lacks."""
-    drafts.report.left_out(constraint, warning("import_constraint_form", name=constraint.title, feature=feature))
+    drafts.report.mark_skipped(constraint, warning("import_constraint_form", name=constraint.title, feature=feature))
 
 
 def add_colocations(drafts: Drafts, members: Members, section: Element) -> None:
@@ -69,33 +71,35 @@ def add_colocations(drafts: Drafts, members: Members, section: Element) -> None:
     follows = [
         (drafts.group_of(follower), drafts.group_of(main))
         for constraint, score, resources in found
-        if score == ALWAYS and len(constraint.all("resource_set")) <= 1
+        if score == INFINITY and len(constraint.all("resource_set")) <= 1
         for main, follower in itertools.pairwise(resources)
     ]
     for _, score, resources in found:
-        for resource in resources[1:] if score == ALWAYS else ():
+        for resource in resources[1:] if score == INFINITY else ():
             drafts.merge(drafts.group_of(resource), drafts.group_of(resources[0]))
     for resource, banned in own_bans.items():
         group = drafts.groups[drafts.group_of(resource)]
         if lost := ", ".join(sorted(group.banned - banned)):
-            drafts.report.differs(group.source, warning("import_fewer_replicas", name=resource, nodes=lost))
+            drafts.report.mark_changed(group.source, warning("import_fewer_replicas", name=resource, nodes=lost))
     for name, (source, resource, _) in before.items():
         mains = reachable(name, lambda at: [main for follower, main in follows if follower == at])
         wider = drafts.groups[drafts.group_of(resource)].banned.difference(*(before[main][2] for main in mains))
         if wider and resource not in replicated:
-            drafts.report.differs(source, warning("import_wider_ban", name=resource, nodes=", ".join(sorted(wider))))
-    classes = Names()
+            drafts.report.mark_changed(
+                source, warning("import_wider_ban", name=resource, nodes=", ".join(sorted(wider)))
+            )
+    classes = NameAllocator()
     # Strict anti-affinity applies to all of a group's classes, so handle those constraints first.
     for constraint, score, resources in sorted(found, key=lambda one: one[1]):
         groups = list(dict.fromkeys(map(drafts.group_of, resources)))
         if score == 0:
-            drafts.report.unneeded(constraint)
+            drafts.report.mark_unneeded(constraint)
         elif score > 0 and len(groups) == 1:
-            drafts.report.carried(constraint, f"all of them are in group {groups[0]}")
+            drafts.report.mark_imported(constraint, f"all of them are in group {groups[0]}")
         elif score < 0 and len(groups) < len(resources):
-            leave_out(drafts, constraint, "resources that are in one group")
+            report_unsupported(drafts, constraint, "resources that are in one group")
         else:
-            _add_class(drafts, constraint, score, groups, classes.invent(constraint.take("id")))
+            _add_class(drafts, constraint, score, groups, classes.allocate(constraint.take("id")))
 
 
 def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> tuple[int, list[str]] | None:
@@ -107,9 +111,9 @@ def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> t
     ]
     if not check_imported(drafts, members, constraint, [own for own, _ in roles]):
         return None
-    if not sets and members[roles[0][0]].copied and roles[0][1] in PRIMARY_ROLES:
+    if not sets and members[roles[0][0]].cloned and roles[0][1] in PRIMARY_ROLES:
         roles[0] = roles[0][0], ""  # Pacemaker ignores this role for a non-promotable clone
-    score, sequential = read_score(constraint.take("score")), [_is_set(one, "sequential") for one in sets]
+    score, sequential = parse_score(constraint.take("score")), [_is_set(one, "sequential") for one in sets]
     constraint.allow("influence", *TRUE)
     for one in sets:
         one.allow("ordering", "group")
@@ -121,28 +125,28 @@ def _read_colocation(drafts: Drafts, members: Members, constraint: Element) -> t
         feature = "a role other than that of the active or primary instance"
     elif None in sequential or sequential == [False] or not all(_is_set(one, "require-all") for one in sets):
         feature = "a set whose members are independent"
-    elif len(sets) > 1 and score != ALWAYS:
+    elif len(sets) > 1 and score != INFINITY:
         feature = "several sets with a score other than INFINITY"
-    elif not any(members[own].copied for own, _ in roles):
+    elif not any(members[own].cloned for own, _ in roles):
         return score, [members[own].first[0] for own, _ in roles]
-    elif score != ALWAYS or len(sets) > 1 or not all(members[own].copied for own, _ in roles[:-1]):
+    elif score != INFINITY or len(sets) > 1 or not all(members[own].cloned for own, _ in roles[:-1]):
         feature = "a clone in another way than as something that must run on the same node"
     else:
         for (main, _), (follower, _) in itertools.pairwise(roles):
             _need_instance(drafts, constraint, members[main].first[0], members[follower].first[0])
         return None
-    leave_out(drafts, constraint, feature)
+    report_unsupported(drafts, constraint, feature)
     return None
 
 
 def _need_instance(drafts: Drafts, constraint: Element, first: str, then: str) -> None:
     """Make the group of resource `then` run only next to a working instance of resource `first`."""
     group, other = drafts.group_of(then), drafts.group_of(first)
-    if drafts.waits(other, group):
-        drafts.report.differs(constraint, warning("import_circle", name=constraint.title, first=first, then=then))
+    if drafts.waits_for(other, group):
+        drafts.report.mark_changed(constraint, warning("import_circle", name=constraint.title, first=first, then=then))
     else:
-        drafts.groups[group].need("needs_copy_of", other)
-        drafts.report.carried(constraint, f"group {group} needs an instance of group {other} on its node")
+        drafts.groups[group].require("needs_copy_of", other)
+        drafts.report.mark_imported(constraint, f"group {group} needs an instance of group {other} on its node")
 
 
 def _needed_instances(drafts: Drafts, group: str) -> set[str]:
@@ -151,19 +155,19 @@ def _needed_instances(drafts: Drafts, group: str) -> set[str]:
 
 def _add_class(drafts: Drafts, constraint: Element, score: int, names: list[str], class_name: str) -> None:
     groups = [drafts.groups[name] for name in names]
-    if -ALWAYS < score < 0 and any("anti_affinity_enforced" in group.settings for group in groups):
-        leave_out(drafts, constraint, "a preference for a group that has a strict anti-colocation, too")
+    if -INFINITY < score < 0 and any("anti_affinity_enforced" in group.settings for group in groups):
+        report_unsupported(drafts, constraint, "a preference for a group that has a strict anti-colocation, too")
         return
     setting = "affinity_class_names" if score > 0 else "anti_affinity_class_names"
     for group in groups:
         group.classes.setdefault(setting, []).append(class_name)
-        if score == -ALWAYS:
+        if score == -INFINITY:
             group.settings["anti_affinity_enforced"] = True
-    drafts.report.carried(constraint, f"{setting} of groups {', '.join(names)}")
-    if score == -ALWAYS:
-        drafts.report.differs(constraint, warning("import_apart", name=constraint.title))
+    drafts.report.mark_imported(constraint, f"{setting} of groups {', '.join(names)}")
+    if score == -INFINITY:
+        drafts.report.mark_changed(constraint, warning("import_apart", name=constraint.title))
     else:
-        drafts.report.differs(constraint, warning("import_score", name=constraint.title, score=score))
+        drafts.report.mark_changed(constraint, warning("import_score", name=constraint.title, score=score))
 
 
 def add_orders(drafts: Drafts, members: Members, section: Element) -> None:
@@ -182,25 +186,25 @@ def _add_order(drafts: Drafts, members: Members, constraint: Element) -> None:
     symmetrical = _is_set(constraint, "symmetrical")
     directions = {members[own].direction(step.action) for step in steps for own in step.ids}
     if kind not in {"Mandatory", "Optional"} or symmetrical is None:
-        return leave_out(drafts, constraint, "a kind other than Mandatory or Optional")
+        return report_unsupported(drafts, constraint, "a kind other than Mandatory or Optional")
     if directions != {"online"} and (directions != {"offline"} or not symmetrical):
-        return leave_out(drafts, constraint, f"the actions {', then '.join(step.action for step in steps)}")
+        return report_unsupported(drafts, constraint, f"the actions {', then '.join(step.action for step in steps)}")
     if not all(_is_set(one, "require-all") and _is_set(one, "sequential") is not None for one in (constraint, *sets)):
-        return leave_out(drafts, constraint, "a set of which one member is enough")
+        return report_unsupported(drafts, constraint, "a set of which one member is enough")
     if directions == {"offline"}:
         steps.reverse()
     if not symmetrical:
-        report.differs(constraint, warning("import_one_way", name=constraint.title))
+        report.mark_changed(constraint, warning("import_one_way", name=constraint.title))
     constraint.accept()
     for before, after in itertools.pairwise(steps):
         for one, other in itertools.product(map(members.__getitem__, before.ids), map(members.__getitem__, after.ids)):
             for first, then in itertools.product(one.last, other.first):
                 group, needed = drafts.group_of(then), drafts.group_of(first)
                 is_local = needed in _needed_instances(drafts, group) or (other.interleaves and kind == "Mandatory")
-                if one.copied and group != needed and is_local:
+                if one.cloned and group != needed and is_local:
                     _need_instance(drafts, constraint, first, then)
                 else:
-                    _follow(drafts, constraint, first, then, optional=kind == "Optional")
+                    _start_after(drafts, constraint, first, then, optional=kind == "Optional")
 
 
 def _steps(constraint: Element) -> list[Step]:
@@ -217,19 +221,19 @@ def _steps(constraint: Element) -> list[Step]:
     ]
 
 
-def _follow(drafts: Drafts, constraint: Element, first: str, then: str, *, optional: bool) -> None:
+def _start_after(drafts: Drafts, constraint: Element, first: str, then: str, *, optional: bool) -> None:
     """Make resource `then` start after resource `first`."""
     report, group, other = drafts.report, drafts.group_of(then), drafts.group_of(first)
-    if drafts.needs(first, then) if group == other else drafts.waits(other, group):
-        report.differs(constraint, warning("import_circle", name=constraint.title, first=first, then=then))
+    if drafts.depends_on(first, then) if group == other else drafts.waits_for(other, group):
+        report.mark_changed(constraint, warning("import_circle", name=constraint.title, first=first, then=then))
     elif group != other:
         drafts.groups[group].waits_for.append(other)
-        report.carried(constraint, f"group {group} waits for group {other}")
-        report.differs(constraint, warning("import_group_order", name=constraint.title, group=group, other=other))
+        report.mark_imported(constraint, f"group {group} waits for group {other}")
+        report.mark_changed(constraint, warning("import_group_order", name=constraint.title, group=group, other=other))
     else:
         resource = drafts.resources[then]
         (resource.starts_after if optional else resource.depends_on).append(first)
-        report.carried(constraint, f"resource {then} {'starts after' if optional else 'depends on'} {first}")
+        report.mark_imported(constraint, f"resource {then} {'starts after' if optional else 'depends on'} {first}")
 
 
 def _ids(resource_set: Element) -> list[str]:
@@ -241,4 +245,4 @@ def _ids(resource_set: Element) -> list[str]:
 
 def _is_set(element: Element, option: str) -> bool | None:
     """Return a boolean option that defaults to true, or None if its value is invalid."""
-    return read_truth(element.take(option, "true"))
+    return parse_bool(element.take(option, "true"))

@@ -30,11 +30,11 @@ def complete_disks(drafts: Drafts, disks: Mapping[str, str], nodes: list[str]) -
             properties.update({key: device_of(minor) for key, value in properties.items() if str(value) in links})
         has_more = any(str(value).startswith("/dev/drbd/") for properties in users for value in properties.values())
         if has_more or len(numbers) > 1 or len(disks.keys() & group.members) > 1:
-            drafts.report.differs(group.source, warning("import_several_disks", name=name, group=group_name))
+            drafts.report.mark_changed(group.source, warning("import_several_disks", name=name, group=group_name))
         owners = [node for node in nodes if node not in group.banned]
         drafts.resources[name].possible_owners = owners
         if len(owners) != 2:
-            drafts.report.differs(group.source, warning("import_disk_nodes", name=name))
+            drafts.report.mark_changed(group.source, warning("import_disk_nodes", name=name))
 
 
 def _numbers(properties: Mapping[str, object]) -> list[str]:

@@ -12,7 +12,7 @@ from typing import Final
 
 from quorate.importers.cib_tree import Element
 from quorate.importers.cib_values import FALSE, TRUE, Pair, Pairs
-from quorate.importers.drafts import Names, milliseconds, whole_number
+from quorate.importers.drafts import NameAllocator, parse_duration_ms, parse_unsigned
 from quorate.importers.pacemaker_primitives import Primitive
 from quorate.importers.report import ImportReport
 from quorate.model.base import MutableState, replace
@@ -29,15 +29,15 @@ from quorate.model.problems import warning
 from quorate.model.secret_rule import is_secret_name
 from quorate.schema.configuration import FenceDeviceEntry
 
-ABOUT_PLACEMENT: Final = {
+PLACEMENT_META: Final = {
     *("resource-stickiness", "migration-threshold", "failure-timeout", "priority", "multiple-active", "requires"),
     *("allow-migrate", "clone-max", "clone-node-max", "globally-unique", "interleave", "notify", "ordered"),
     "collocated",
 }
 """Meta attributes that control where Pacemaker monitors a device. In Quorate, any node can call any device."""
-EQUAL_META: Final = {"target-role": ("started",), "is-managed": TRUE, "maintenance": FALSE}
+EQUIVALENT_META: Final = {"target-role": ("started",), "is-managed": TRUE, "maintenance": FALSE}
 ACTIONS: Final[dict[str, FenceAction]] = {"reboot": "reboot", "off": "off", "poweroff": "off"}
-LAST_LEVEL: Final = RANGES["level"][1]
+MAX_LEVEL: Final = RANGES["level"][1]
 
 
 class Device(MutableState):
@@ -56,18 +56,18 @@ def fence_devices(
     """Return the fence devices by name, and the nodes that each one fences by primitive id."""
     devices = {one.id: device for one in primitives if (device := _device(report, one, options, nodes))}
     _add_alternatives(devices.values(), _add_levels(report, devices, topology, nodes))
-    found, names = {}, Names()
+    found, names = {}, NameAllocator()
     for own, device in devices.items():
         for level, fenced in device.levels.items():
             # A Quorate device has one level for all its nodes.
-            name = names.keep(own if len(device.levels) == 1 else f"{own}-level-{level}", report, device.source)
+            name = names.preserve(own if len(device.levels) == 1 else f"{own}-level-{level}", report, device.source)
             found[name] = replace(device.entry, level=level, plugs={node: device.entry.plugs[node] for node in fenced})
-            report.carried(device.source, f"fence device {name} for {', '.join(fenced)}, level {level}")
+            report.mark_imported(device.source, f"fence device {name} for {', '.join(fenced)}, level {level}")
             for pair in device.secrets:
-                report.differs(pair.part, warning("import_secret", secret=pair.name, name=name))
+                report.mark_changed(pair.part, warning("import_secret", secret=pair.name, name=name))
         if unused := [node for node in device.entry.plugs if not any(node in one for one in device.levels.values())]:
             problem = warning("import_fence_unused", name=device.source.title, nodes=", ".join(unused))
-            (report.differs if device.levels else report.left_out)(device.source, problem)
+            (report.mark_changed if device.levels else report.mark_skipped)(device.source, problem)
     return found, {own: set(device.entry.plugs) for own, device in devices.items() if device.levels}
 
 
@@ -78,32 +78,32 @@ def _device(report: ImportReport, primitive: Primitive, options: Pairs, nodes: l
         element = element.parent  # without the device, its clone is empty
     stopped = "target-role" in meta and meta["target-role"].value.lower() == "stopped"
     if not is_agent(primitive.agent):
-        report.left_out(element, warning("import_fence_agent", name=primitive.id, agent=primitive.agent))
+        report.mark_skipped(element, warning("import_fence_agent", name=primitive.id, agent=primitive.agent))
     elif primitive.agent in NEED_PACEMAKER or "provides" in meta:
-        report.left_out(element, warning("import_fence_needs_pacemaker", name=primitive.id, agent=primitive.agent))
+        report.mark_skipped(element, warning("import_fence_needs_pacemaker", name=primitive.id, agent=primitive.agent))
     elif primitive.agent in {*LEAVE_POWER_ON, "fence_dummy"}:
-        report.left_out(element, warning("import_fence_no_power", name=primitive.id, agent=primitive.agent))
-    elif stopped or not fences_nodes(options):
-        report.left_out(element, warning("import_fence_off", name=primitive.id))
+        report.mark_skipped(element, warning("import_fence_no_power", name=primitive.id, agent=primitive.agent))
+    elif stopped or not is_fencing_enabled(options):
+        report.mark_skipped(element, warning("import_fence_off", name=primitive.id))
     elif not (plugs := _plugs(report, primitive, given, nodes)):
-        report.left_out(element, warning("import_fence_plugs", name=primitive.id, agent=primitive.agent))
+        report.mark_skipped(element, warning("import_fence_plugs", name=primitive.id, agent=primitive.agent))
     else:
         for pair in meta.values():
-            equal = pair.name in ABOUT_PLACEMENT or pair.value.lower() in EQUAL_META.get(pair.name, ())
-            (report.unneeded if equal else report.left_out)(pair.part)
+            equal = pair.name in PLACEMENT_META or pair.value.lower() in EQUIVALENT_META.get(pair.name, ())
+            (report.mark_unneeded if equal else report.mark_skipped)(pair.part)
         for operation in primitive.operations():
             if operation.take("name") == "monitor":
-                report.left_out(operation, warning("import_fence_monitor", name=primitive.id))
+                report.mark_skipped(operation, warning("import_fence_monitor", name=primitive.id))
             elif operation.take("name") in {"start", "stop"}:
-                report.unused(operation, f"because fence device {primitive.id} need not be started")
+                report.mark_unused(operation, f"because fence device {primitive.id} need not be started")
         return _with_parameters(report, primitive, given, options, plugs)
     return None
 
 
-def fences_nodes(options: Pairs) -> bool:
+def is_fencing_enabled(options: Pairs) -> bool:
     """Return True unless the cluster options disable fencing."""
     option = options.get("fencing-enabled") or options.get("stonith-enabled")
-    return option is None or option.truth is not False
+    return option is None or option.as_bool is not False
 
 
 def _plugs(report: ImportReport, primitive: Primitive, given: Pairs, nodes: list[str]) -> dict[str, str]:
@@ -130,7 +130,7 @@ def _plugs(report: ImportReport, primitive: Primitive, given: Pairs, nodes: list
     found = {known[host.casefold()]: plug for host, plug in plugs.items() if host.casefold() in known}
     for host in (host for host in plugs if found and host.casefold() not in known):
         problem = warning("import_setting", setting=f"the host {host}, which is no node,", name=primitive.element.title)
-        report.differs(primitive.element, problem)
+        report.mark_changed(primitive.element, problem)
     return found
 
 
@@ -142,7 +142,7 @@ def _with_parameters(
     for pair in filter(None, (options.get("stonith-action"), given.get("action"), given.get("pcmk_reboot_action"))):
         if pair.value in ACTIONS:
             entry = replace(entry, action="off") if ACTIONS[pair.value] == "off" else entry
-            report.carried(pair.part, f"action of fence device {primitive.id}")
+            report.mark_imported(pair.part, f"action of fence device {primitive.id}")
     times = (
         (options.get("stonith-timeout"), "timeout_s", 1000),
         (given.get("pcmk_off_timeout" if entry.action == "off" else "pcmk_reboot_timeout"), "timeout_s", 1000),
@@ -150,14 +150,14 @@ def _with_parameters(
     )
     for time, setting, unit_ms in times:
         minimum, maximum = RANGES[setting]
-        if time and (time_ms := milliseconds(time.value)) is not None and minimum <= time_ms // unit_ms <= maximum:
+        if time and (time_ms := parse_duration_ms(time.value)) is not None and minimum <= time_ms // unit_ms <= maximum:
             value = time_ms // unit_ms
             entry = replace(entry, delay_ms=value) if setting == "delay_ms" else replace(entry, timeout_s=value)
-            report.carried(time.part, f"{setting} of fence device {primitive.id}")
+            report.mark_imported(time.part, f"{setting} of fence device {primitive.id}")
     of_pacemaker = {*RESERVED, "delay", "priority", "stonith-timeout"}
     for_agent = [one for one in given.values() if one.name not in of_pacemaker and not one.name.startswith("pcmk_")]
     for pair in [one for one in for_agent if confirms_too_early(one.name, one.value)]:
-        report.left_out(pair.part, warning("fence_method_unsafe"))
+        report.mark_skipped(pair.part, warning("fence_method_unsafe"))
         for_agent.remove(pair)
     secrets = [pair for pair in for_agent if is_secret_name(pair.name)]
     for pair in for_agent:
@@ -171,16 +171,16 @@ def _add_levels(report: ImportReport, devices: dict[str, Device], topology: Elem
     """Import the fencing levels. Return the nodes that certainly have none."""
     without = list(nodes)
     for level in topology.all("fencing-level"):
-        node, number, ids = level.take("target"), whole_number(level.take("index")), level.take("devices").split(",")
+        node, number, ids = level.take("target"), parse_unsigned(level.take("index")), level.take("devices").split(",")
         # A pattern or an attribute can match any node.
         without = [other for other in without if node and other.casefold() != node.casefold()]
         usable = all(own in devices and node in devices[own].entry.plugs for own in ids)
-        if not usable or not number or number > LAST_LEVEL:
-            report.left_out(level, warning("import_fence_level", name=level.title))
+        if not usable or not number or number > MAX_LEVEL:
+            report.mark_skipped(level, warning("import_fence_level", name=level.title))
             continue
         for own in dict.fromkeys(ids):
             devices[own].levels.setdefault(number, []).append(node)
-        report.carried(level, f"level {number} of {', '.join(ids)} for {node}")
+        report.mark_imported(level, f"level {number} of {', '.join(ids)} for {node}")
     return without
 
 
@@ -189,7 +189,7 @@ def _add_alternatives(devices: Iterable[Device], nodes: list[str]) -> None:
     taken: set[tuple[str, int]] = set()
     for device in devices:
         fenced = [node for node in device.entry.plugs if node in nodes]
-        free = (level for level in range(1, LAST_LEVEL + 1) if not any((node, level) in taken for node in fenced))
+        free = (level for level in range(1, MAX_LEVEL + 1) if not any((node, level) in taken for node in fenced))
         if fenced and (level := next(free, None)):
             device.levels.setdefault(level, []).extend(fenced)
             taken |= {(node, level) for node in fenced}

@@ -6,9 +6,9 @@ import itertools
 from collections.abc import Mapping
 
 from quorate.importers.cib_tree import Element
-from quorate.importers.cib_values import ALWAYS, read_score
+from quorate.importers.cib_values import INFINITY, parse_score
 from quorate.importers.drafts import DraftGroup, Drafts
-from quorate.importers.pacemaker_constraints import Member, Members, check_imported, leave_out
+from quorate.importers.pacemaker_constraints import Member, Members, check_imported, report_unsupported
 from quorate.importers.pacemaker_rules import NodeAttributes
 from quorate.model.problems import warning
 
@@ -31,16 +31,16 @@ def add_locations(
         own = constraint.take("rsc")
         constraint.allow("resource-discovery", "always")
         if not own:
-            leave_out(drafts, constraint, "a pattern or a set of resources")
+            report_unsupported(drafts, constraint, "a pattern or a set of resources")
         elif constraint.take("id").startswith("drbd-fence-by-"):
-            drafts.report.left_out(constraint, warning("import_drbd_outdated", name=constraint.title))
+            drafts.report.mark_skipped(constraint, warning("import_drbd_outdated", name=constraint.title))
         elif own in fences:
             # Any node can call a fence device. A ban is harmless to drop if it covers only the device's own targets.
             scores = _scores(drafts, constraint, attributes)
             if all(score >= 0 or node in fences[own] for node, score, _ in scores):
-                drafts.report.unneeded(constraint)
+                drafts.report.mark_unneeded(constraint)
             else:
-                leave_out(drafts, constraint, "a ban on calling a fence device")
+                report_unsupported(drafts, constraint, "a ban on calling a fence device")
         elif check_imported(drafts, members, constraint, [own]):
             _add_location(drafts, constraint, members[own], attributes)
     for group in drafts.groups.values():
@@ -54,42 +54,44 @@ def _add_location(drafts: Drafts, constraint: Element, member: Member, attribute
     for rule in constraint.all("rule"):
         role = rule.take("role", constraint.take("role"))
         if (check := attributes.check_of(rule)) and (role in {"", "Started"} or member.is_online_as(role)):
-            group.need("needs_checks", check)
-            drafts.report.carried(constraint, f"needs_checks of group {name}")
-            drafts.report.left_out(rule, warning("import_ping", name=constraint.title, check=check))
+            group.require("needs_checks", check)
+            drafts.report.mark_imported(constraint, f"needs_checks of group {name}")
+            drafts.report.mark_skipped(rule, warning("import_ping", name=constraint.title, check=check))
     scores = _scores(drafts, constraint, attributes)
     for _, score, role in scores:
         # Replicas run on the possible owners. So a ban applies to all replicas, and a preference only to the primary.
         fits = role in {"", "Started"} if score < 0 else member.is_online_as(role)
         if not fits:
-            return leave_out(drafts, constraint, f"the role {role or 'Started'}")
+            return report_unsupported(drafts, constraint, f"the role {role or 'Started'}")
     for rule in constraint.all("rule"):
         _add_attributes(drafts, rule, attributes, None if member.replicated else group)
     bans = ", ".join(node for node, score, _ in scores if score < 0)
     if bans and group.members[0] not in member.first:
-        drafts.report.differs(constraint, warning("import_wider_ban", name=group.members[0], nodes=bans))
+        drafts.report.mark_changed(constraint, warning("import_wider_ban", name=group.members[0], nodes=bans))
     for node, score, _ in scores:
         group.scores[node] = group.scores.get(node, 0) + score
-        if score == -ALWAYS:
+        if score == -INFINITY:
             group.banned.add(node)
         setting = "possible_owners" if score < 0 else "preferred_owners"
-        drafts.report.carried(constraint, f"{setting} of resource {member.first[0]} and its group")
+        drafts.report.mark_imported(constraint, f"{setting} of resource {member.first[0]} and its group")
 
 
 def _add_attributes(drafts: Drafts, rule: Element, attributes: NodeAttributes, group: DraftGroup | None) -> None:
     """Convert an attribute-based ban into a group label. `group` is None for replicas, which use possible owners."""
-    referenced, nodes = attributes.referenced_by(rule), attributes.nodes_of(rule)
+    referenced, nodes = attributes.referenced_by(rule), attributes.matching_nodes(rule)
     if not referenced or nodes is None or rule.state == "closed":
         return
     if group is not None and (label := attributes.label_of(rule, nodes)):
-        group.need("needs_labels", label)
+        group.require("needs_labels", label)
         group.unlabelled.update(nodes)
         result = f"label {label}"
     else:
-        drafts.report.differs(rule, warning("import_rule_nodes", name=rule.holder, attributes=", ".join(referenced)))
+        drafts.report.mark_changed(
+            rule, warning("import_rule_nodes", name=rule.holder, attributes=", ".join(referenced))
+        )
         result = "the names of nodes in possible_owners or preferred_owners"
     for pair in (pairs[name] for pairs in attributes.stored.values() for name in referenced if name in pairs):
-        drafts.report.carried(pair.part, result)
+        drafts.report.mark_imported(pair.part, result)
 
 
 def _scores(drafts: Drafts, constraint: Element, attributes: NodeAttributes) -> list[tuple[str, int, str]]:
@@ -97,18 +99,22 @@ def _scores(drafts: Drafts, constraint: Element, attributes: NodeAttributes) -> 
     constraint.accept()
     role, rules = constraint.take("role"), constraint.all("rule")
     if not rules:
-        node, score = constraint.take("node"), read_score(constraint.take("score"))
+        node, score = constraint.take("node"), parse_score(constraint.take("score"))
         if node in attributes.stored and score is not None:
             return [(node, score, role)]
         missing = f"node {node}" if score is not None else "a score"
-        drafts.report.left_out(constraint, warning("import_constraint_unclear", name=constraint.title, missing=missing))
+        drafts.report.mark_skipped(
+            constraint, warning("import_constraint_unclear", name=constraint.title, missing=missing)
+        )
     found = []
     for rule in (one for one in rules if one.state != "closed"):
-        chosen, score = attributes.nodes_of(rule), read_score(rule.take("score"))
+        chosen, score = attributes.matching_nodes(rule), parse_score(rule.take("score"))
         if chosen is None or score is None:
-            drafts.report.left_out(rule, warning("import_attribute_rule", name=constraint.title))
+            drafts.report.mark_skipped(rule, warning("import_attribute_rule", name=constraint.title))
         elif not chosen and not attributes.referenced_by(rule):
-            drafts.report.left_out(rule, warning("import_constraint_unclear", name=constraint.title, missing="a node"))
+            drafts.report.mark_skipped(
+                rule, warning("import_constraint_unclear", name=constraint.title, missing="a node")
+            )
         else:
             found += [(node, score, rule.take("role", role)) for node in chosen]
     return found
@@ -117,9 +123,9 @@ def _scores(drafts: Drafts, constraint: Element, attributes: NodeAttributes) -> 
 def choose_owners(drafts: Drafts, nodes: list[str]) -> None:
     """Convert each group's scores into preferred owners and failback. Call this after groups are merged."""
     for name, group in drafts.groups.items():
-        scores = {node: min(group.scores.get(node, 0), ALWAYS) for node in nodes if node not in group.banned}
+        scores = {node: min(group.scores.get(node, 0), INFINITY) for node in nodes if node not in group.banned}
         if group.banned and not scores:
-            drafts.report.differs(group.source, warning("import_nowhere", name=name))
+            drafts.report.mark_changed(group.source, warning("import_nowhere", name=name))
         ranked = sorted(scores, key=lambda node: -scores[node])
         preferred = [node for node in ranked if scores[node] > scores[ranked[-1]]]
         if not preferred:
@@ -127,10 +133,10 @@ def choose_owners(drafts: Drafts, nodes: list[str]) -> None:
         group.settings["preferred_owners"] = [*preferred]
         # Pacemaker fails back to a node if its score exceeds the current node's score plus the stickiness.
         returns = {
-            scores[better] > min(scores[worse] + group.stickiness, ALWAYS)
+            scores[better] > min(scores[worse] + group.stickiness, INFINITY)
             for better, worse in itertools.combinations([*preferred, ranked[-1]], 2)
         }
         if returns == {True}:
             group.settings["auto_failback_type"] = 1
         elif True in returns:
-            drafts.report.differs(group.source, warning("import_failback", name=name))
+            drafts.report.mark_changed(group.source, warning("import_failback", name=name))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.importers.cib_tree import Element
-from quorate.importers.cib_values import Pairs, pairs
+from quorate.importers.cib_values import Pairs, read_pairs
 from quorate.importers.report import ImportReport
 
 
@@ -18,18 +18,18 @@ class Primitive:
         self._sources = [element, *templates]
         described = self._sources[-1]
         described.accept()
-        self.family, self.agent = described.take("class"), described.take("type")
+        self.resource_class, self.agent = described.take("class"), described.take("type")
         """The resource class, such as `ocf` or `systemd`, and the agent or unit."""
-        self.provider = described.take("provider") if self.family == "ocf" else ""
+        self.provider = described.take("provider") if self.resource_class == "ocf" else ""
         described.allow("provider", "heartbeat", "pacemaker", "")  # old tools wrote a provider for every class
 
     def parameters(self) -> Pairs:
         """Return the instance attributes, which are the agent's parameters."""
-        return pairs(self._report, "instance_attributes", *self._sources)
+        return read_pairs(self._report, "instance_attributes", *self._sources)
 
-    def amounts(self) -> Pairs:
+    def utilization(self) -> Pairs:
         """Return the utilization attributes: how much of a node's capacity the resource needs."""
-        return pairs(self._report, "utilization", *self._sources)
+        return read_pairs(self._report, "utilization", *self._sources)
 
     def meta(self) -> Pairs:
         """Return the meta attributes, including inherited ones."""
@@ -37,7 +37,7 @@ class Primitive:
         while around is not None and around.tag != "resources":
             inherited.append(around)
             around = around.parent
-        return pairs(self._report, "meta_attributes", *self._sources, *inherited, self._defaults)
+        return read_pairs(self._report, "meta_attributes", *self._sources, *inherited, self._defaults)
 
     def operations(self) -> list[Element]:
         """Return the operations, the resource's own before its template's."""

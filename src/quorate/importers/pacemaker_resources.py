@@ -5,16 +5,16 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.importers.cib_tree import Element
-from quorate.importers.cib_values import ALWAYS, FALSE, TRUE, Pair, Pairs, pairs, read_score
-from quorate.importers.drafts import DraftGroup, milliseconds, usable_name, whole_number
+from quorate.importers.cib_values import FALSE, INFINITY, TRUE, Pair, Pairs, parse_score, read_pairs
+from quorate.importers.drafts import DraftGroup, parse_duration_ms, parse_unsigned, sanitize_name
 from quorate.importers.pacemaker_primitives import Primitive
-from quorate.importers.pacemaker_types import NewResource
+from quorate.importers.pacemaker_types import ResourceBuilder
 from quorate.importers.report import ImportReport, Part
 from quorate.model.problems import warning
 from quorate.model.resources.replicated_disks import REPLICATED_DISK
 from quorate.model.resources.resource_type import NEVER_MS
 
-EQUAL_META: Final = {
+EQUIVALENT_META: Final = {
     "target-role": ("started", "promoted", "master"),
     "is-managed": TRUE,
     "maintenance": FALSE,
@@ -36,134 +36,136 @@ EQUAL_META: Final = {
 """Meta attribute values, in lowercase, that match Quorate's own behavior."""
 NEVER_CALLED: Final = {"meta-data", "methods", "validate-all", "reload", "reload-agent"}
 """Operations whose timeouts do not matter, because Quorate never calls them on a running resource."""
-OF_CLONES: Final = {"promote", "demote", "notify"}
-MIGRATION: Final = {"migrate_to", "migrate_from"}
+CLONE_ACTIONS: Final = {"promote", "demote", "notify"}
+MIGRATION_ACTIONS: Final = {"migrate_to", "migrate_from"}
 STOP_FAILURES: Final = {"fence": "fence", "block": "hold"}
 """Maps on-fail values to stop_failure_action values."""
 PRIMARY_ROLES: Final = ("Promoted", "Master")
 
 
-def add_meta(builder: NewResource, meta: Pairs, group: DraftGroup, nodes: int) -> None:
+def add_meta(builder: ResourceBuilder, meta: Pairs, group: DraftGroup, nodes: int) -> None:
     """Import the meta attributes. Those that Quorate keeps per group are added to `group`.
 
     Several resources can inherit one attribute, and it can mean something different for each. So each one reports it.
     """
     report = builder.report
     for pair in meta.values():
-        number, time_ms = read_score(pair.value), milliseconds(pair.value)
+        number, time_ms = parse_score(pair.value), parse_duration_ms(pair.value)
         match pair.name:
-            case name if pair.value.lower() in EQUAL_META.get(name, ()):
-                report.unneeded(pair.part)
+            case name if pair.value.lower() in EQUIVALENT_META.get(name, ()):
+                report.mark_unneeded(pair.part)
             case "target-role" if pair.value.lower() == "stopped":
-                report.differs(pair.part, warning("import_stopped", name=builder.name))
+                report.mark_changed(pair.part, warning("import_stopped", name=builder.name))
             case "migration-threshold" if number is not None and number >= 0:
                 # Pacemaker moves a resource after this many failures. Earlier failures cause restarts.
-                builder.set_common(pair.part, "restart_threshold", number - 1 if 0 < number < ALWAYS else NEVER_MS)
+                builder.set_common(pair.part, "restart_threshold", number - 1 if 0 < number < INFINITY else NEVER_MS)
                 builder.draft.settings.setdefault("restart_period_ms", 0)  # without failure-timeout, none expires
             case "failure-timeout" if time_ms is not None:
                 builder.set_common(pair.part, "restart_period_ms", time_ms)
             case "resource-stickiness" if number is not None and number >= 0:
                 group.stickiness += number
-                report.carried(pair.part, "auto_failback_type")
-            case "critical" if pair.truth is False:
+                report.mark_imported(pair.part, "auto_failback_type")
+            case "critical" if pair.as_bool is False:
                 builder.set_common(pair.part, "critical", False)
-            case "allow-migrate" if pair.truth and "migrate_to" in builder.draft.properties:
+            case "allow-migrate" if pair.as_bool and "migrate_to" in builder.draft.properties:
                 pair.part.accept()
-            case "allow-migrate" if pair.truth:
-                report.left_out(pair.part, warning("import_migration", name=builder.name))
+            case "allow-migrate" if pair.as_bool:
+                report.mark_skipped(pair.part, warning("import_migration", name=builder.name))
             case "ordered" | "promotable" | "clone-max":
                 _add_clone_meta(builder, pair, group, nodes)
             case _:
-                report.left_out(pair.part)
+                report.mark_skipped(pair.part)
 
 
-def _add_clone_meta(builder: NewResource, pair: Pair, group: DraftGroup, nodes: int) -> None:
+def _add_clone_meta(builder: ResourceBuilder, pair: Pair, group: DraftGroup, nodes: int) -> None:
     report, replicated = builder.report, builder.manifest is not None and builder.manifest.is_replicated
-    number = read_score(pair.value)
+    number = parse_score(pair.value)
     match pair.name:
-        case "ordered" if pair.truth and not replicated and "copies" not in group.settings:
-            report.unneeded(pair.part)
-        case "promotable" if pair.truth and replicated:
+        case "ordered" if pair.as_bool and not replicated and "copies" not in group.settings:
+            report.mark_unneeded(pair.part)
+        case "promotable" if pair.as_bool and replicated:
             pair.part.accept()
         case "clone-max" if replicated and number is not None and number >= nodes:
-            report.unneeded(pair.part)
+            report.mark_unneeded(pair.part)
         case "clone-max" if replicated and number is not None:
             builder.set_common(pair.part, "standbys", number - 1)
         case "clone-max" if number is not None and "copies" in group.settings:
-            report.carried(pair.part, "instances of the group")
-        case "promotable" if pair.truth is False:
-            report.unneeded(pair.part)
+            report.mark_imported(pair.part, "instances of the group")
+        case "promotable" if pair.as_bool is False:
+            report.mark_unneeded(pair.part)
         case _:
-            report.left_out(pair.part)
+            report.mark_skipped(pair.part)
 
 
-def read_amounts(report: ImportReport, found: Pairs, *, used: bool) -> dict[str, int]:
+def read_utilization(report: ImportReport, found: Pairs, *, used: bool) -> dict[str, int]:
     """Return a capacity or a demand. `used` is True if Pacemaker's placement strategy considers utilization."""
     amounts = {}
     for pair in found.values():
-        amount = whole_number(pair.value)
+        amount = parse_unsigned(pair.value)
         if not used:
-            report.unused(pair.part, "which the placement strategy ignores")
-        elif amount is not None and usable_name(pair.name) == pair.name:
+            report.mark_unused(pair.part, "which the placement strategy ignores")
+        elif amount is not None and sanitize_name(pair.name) == pair.name:
             amounts[pair.name] = amount
             pair.part.accept()
     return amounts
 
 
-def add_operations(builder: NewResource, primitive: Primitive, default_limit: Pair | None) -> None:
+def add_operations(builder: ResourceBuilder, primitive: Primitive, default_timeout: Pair | None) -> None:
     """Import the timeouts, the monitor interval, and the reaction to a failed stop.
 
-    `default_limit` is the timeout for operations that have none, or that the resource does not list.
+    `default_timeout` is the timeout for operations that have none, or that the resource does not list.
     """
-    report, limits = builder.report, dict[str, tuple[int, Part]]()
+    report, timeouts = builder.report, dict[str, tuple[int, Part]]()
     for operation in primitive.operations():
         action = operation.take("name")
         if action in NEVER_CALLED or not _is_called(builder, action):
-            report.unused(operation, f"which resource {builder.name} does not use")
+            report.mark_unused(operation, f"which resource {builder.name} does not use")
             continue
-        if action not in {"start", "stop", "monitor"} or (action != "monitor" and action in limits):
-            report.left_out(operation)
+        if action not in {"start", "stop", "monitor"} or (action != "monitor" and action in timeouts):
+            report.mark_skipped(operation)
             continue
         if action == "monitor" and not _add_monitor(builder, operation):
             continue
         operation.accept()
         _add_options(builder, operation, action)
         text = operation.take("timeout")
-        if timeout_ms := milliseconds(text):
-            limits[action] = max(limits.get(action, (0, operation)), (timeout_ms, operation), key=lambda one: one[0])
+        if timeout_ms := parse_duration_ms(text):
+            timeouts[action] = max(
+                timeouts.get(action, (0, operation)), (timeout_ms, operation), key=lambda one: one[0]
+            )
         elif text:
-            report.differs(operation, warning("import_setting", setting=f"timeout={text}", name=operation.title))
-    if "monitor" in limits and not builder.has_agent:
-        report.differs(limits["monitor"][1], warning("import_monitor_limit", name=builder.name))
-    if default_limit is not None and (timeout_ms := milliseconds(default_limit.value)):
-        limits = dict.fromkeys(("start", "stop", "monitor"), (timeout_ms, default_limit.part)) | limits
-    _add_limits(builder, limits)
+            report.mark_changed(operation, warning("import_setting", setting=f"timeout={text}", name=operation.title))
+    if "monitor" in timeouts and not builder.has_agent:
+        report.mark_changed(timeouts["monitor"][1], warning("import_monitor_limit", name=builder.name))
+    if default_timeout is not None and (timeout_ms := parse_duration_ms(default_timeout.value)):
+        timeouts = dict.fromkeys(("start", "stop", "monitor"), (timeout_ms, default_timeout.part)) | timeouts
+    _add_timeouts(builder, timeouts)
 
 
-def _is_called(builder: NewResource, action: str) -> bool:
+def _is_called(builder: ResourceBuilder, action: str) -> bool:
     """Return False for operations that Pacemaker would not call, or whose agent a built-in type replaces."""
-    if action in OF_CLONES:
+    if action in CLONE_ACTIONS:
         return builder.has_agent and builder.manifest is not None and builder.manifest.is_replicated
-    return action not in MIGRATION or "migrate_to" in builder.draft.properties
+    return action not in MIGRATION_ACTIONS or "migrate_to" in builder.draft.properties
 
 
-def _add_monitor(builder: NewResource, operation: Element) -> bool:
+def _add_monitor(builder: ResourceBuilder, operation: Element) -> bool:
     """Import the monitor interval. If that is impossible, report the operation and return False."""
     report = builder.report
     if builder.draft.type == REPLICATED_DISK:  # the type checks both replicas every second
-        report.unused(operation, f"which resource {builder.name} does not use")
+        report.mark_unused(operation, f"which resource {builder.name} does not use")
         return False
-    level = pairs(report, "instance_attributes", operation).get("OCF_CHECK_LEVEL")
-    depth = whole_number(level.value) if level is not None else 0
-    interval_ms = milliseconds(operation.take("interval", "0"))
+    level = read_pairs(report, "instance_attributes", operation).get("OCF_CHECK_LEVEL")
+    depth = parse_unsigned(level.value) if level is not None else 0
+    interval_ms = parse_duration_ms(operation.take("interval", "0"))
     setting = "is_alive_poll_interval_ms" if depth else "looks_alive_poll_interval_ms"
     if operation.take("role", "Started") not in {"Started", *PRIMARY_ROLES} or interval_ms is None:
-        report.left_out(operation, warning("import_monitor", name=builder.name))
+        report.mark_skipped(operation, warning("import_monitor", name=builder.name))
         return False
     if interval_ms == 0:  # a probe, which Quorate always runs
         return True
     if setting in builder.draft.settings:
-        report.left_out(operation, warning("import_monitor", name=builder.name))
+        report.mark_skipped(operation, warning("import_monitor", name=builder.name))
         return False
     if level is not None and depth == 0:
         level.part.accept()
@@ -172,7 +174,7 @@ def _add_monitor(builder: NewResource, operation: Element) -> bool:
     return builder.set_common(operation, setting, interval_ms)
 
 
-def _add_options(builder: NewResource, operation: Element, action: str) -> None:
+def _add_options(builder: ResourceBuilder, operation: Element, action: str) -> None:
     """Accept an operation's options that have no effect, and import the reaction to a failed stop."""
     operation.allow("enabled", *TRUE)
     operation.allow("record-pending", *TRUE, *FALSE)
@@ -183,25 +185,25 @@ def _add_options(builder: NewResource, operation: Element, action: str) -> None:
     elif (reaction := operation.take("on-fail")) in STOP_FAILURES:
         builder.set_common(operation, "stop_failure_action", STOP_FAILURES[reaction])
     elif reaction:
-        builder.report.differs(
+        builder.report.mark_changed(
             operation, warning("import_setting", setting=f"on-fail={reaction}", name=operation.title)
         )
 
 
-def _add_limits(builder: NewResource, limits: dict[str, tuple[int, Part]]) -> None:
-    """Set the timeouts. `limits` maps each action to its milliseconds and its source part."""
+def _add_timeouts(builder: ResourceBuilder, timeouts: dict[str, tuple[int, Part]]) -> None:
+    """Set the timeouts. `timeouts` maps each action to its milliseconds and its source part."""
     if builder.has_agent:
-        for action, (timeout_ms, part) in limits.items():
+        for action, (timeout_ms, part) in timeouts.items():
             if builder.set_property(part, f"{action}_timeout_ms", timeout_ms):
-                builder.report.carried(part, f"{action}_timeout_ms of resource {builder.name}")
+                builder.report.mark_imported(part, f"{action}_timeout_ms of resource {builder.name}")
         return
     # The other types do their own health checks, and have one timeout for both start and stop.
-    found = [limits[action] for action in ("start", "stop") if action in limits]
-    if "stop" in limits and builder.draft.type == "virtual_machine":
-        timeout_ms, part = limits["stop"]
+    found = [timeouts[action] for action in ("start", "stop") if action in timeouts]
+    if "stop" in timeouts and builder.draft.type == "virtual_machine":
+        timeout_ms, part = timeouts["stop"]
         builder.set_property(part, "stop_grace_s", timeout_ms // 1000)
     # Pacemaker's default timeout is 20 s.
-    longest_ms = max(limits[action][0] if action in limits else 20_000 for action in ("start", "stop"))
+    longest_ms = max(timeouts[action][0] if action in timeouts else 20_000 for action in ("start", "stop"))
     usual_ms = builder.manifest.timeouts.deadlock_timeout_ms if builder.manifest is not None else 0
     for _, part in found:
         if builder.set_common(part, "pending_timeout_ms", longest_ms) and longest_ms > usual_ms:

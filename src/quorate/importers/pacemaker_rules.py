@@ -11,8 +11,8 @@ from collections.abc import Callable, Mapping
 from typing import Any, Final
 
 from quorate.importers.cib_tree import Element
-from quorate.importers.cib_values import ALWAYS, Pairs, read_score
-from quorate.importers.drafts import Drafts, milliseconds, usable_name, whole_number
+from quorate.importers.cib_values import INFINITY, Pairs, parse_score
+from quorate.importers.drafts import Drafts, parse_duration_ms, parse_unsigned, sanitize_name
 from quorate.importers.pacemaker_primitives import Primitive
 from quorate.model.base import MutableState
 from quorate.model.checks import read_target
@@ -44,11 +44,11 @@ class NodeAttributes(MutableState):
         hosts = given["host_list"].value.replace(",", " ").split() if "host_list" in given else []
         targets = tuple(f"ping://{host}" for host in hosts if read_target(f"ping://{host}"))
         if len(targets) < len(hosts) or not hosts:
-            report.left_out(element, warning("import_ping_names", name=element.title))
+            report.mark_skipped(element, warning("import_ping_names", name=element.title))
             return
-        name = drafts.check_names.keep(primitive.id, report, primitive.element)
-        factor = whole_number(given["multiplier"].value) if "multiplier" in given else 1
-        delay_ms = milliseconds(given["dampen"].value) if "dampen" in given else None
+        name = drafts.check_names.preserve(primitive.id, report, primitive.element)
+        factor = parse_unsigned(given["multiplier"].value) if "multiplier" in given else 1
+        delay_ms = parse_duration_ms(given["dampen"].value) if "dampen" in given else None
         usual = CheckSettings()
         failures = min(max((delay_ms or 0) // usual.interval_ms, usual.failures), 100)
         drafts.checks[name] = CheckSettings(targets=targets, failures=failures)
@@ -57,11 +57,11 @@ class NodeAttributes(MutableState):
             if pair.name in {"host_list", "name", "multiplier", "dampen"}:
                 pair.part.accept()
             elif pair.name in {*_TUNING, "interleave", "globally-unique", "clone-node-max"} or pair.value == "Started":
-                report.unneeded(pair.part)
+                report.mark_unneeded(pair.part)
         for operation in primitive.operations():
-            report.unused(operation, f"which check {name} does not need")
+            report.mark_unused(operation, f"which check {name} does not need")
         element.accept()
-        report.carried(primitive.element, f"check {name}")
+        report.mark_imported(primitive.element, f"check {name}")
 
     def check_of(self, rule: Element) -> str:
         """Return the check that replaces a rule, if the rule prefers ping connectivity on every node, or else ""."""
@@ -69,19 +69,19 @@ class NodeAttributes(MutableState):
             if rule.take("score-attribute") == attribute:
                 sign, wanted = 1, {(False, True), (True, True)}
             else:
-                sign = read_score(rule.take("score")) or 0
+                sign = parse_score(rule.take("score")) or 0
                 wanted = {(False, True) if sign > 0 else (True, False)}
             found = {
-                (self._holds(rule, node, {attribute: "0"}), self._holds(rule, node, {attribute: str(best)}))
+                (self._evaluate(rule, node, {attribute: "0"}), self._evaluate(rule, node, {attribute: str(best)}))
                 for node in self.stored
             }
             if sign and found <= wanted:
                 return check
         return ""
 
-    def nodes_of(self, rule: Element) -> list[str] | None:
+    def matching_nodes(self, rule: Element) -> list[str] | None:
         """Return the nodes that match a rule, or None if the CIB alone cannot tell."""
-        found = {node: self._holds(rule, node, {}) for node in self.stored}
+        found = {node: self._evaluate(rule, node, {}) for node in self.stored}
         return None if None in found.values() else [node for node, holds in found.items() if holds]
 
     def referenced_by(self, rule: Element) -> list[str]:
@@ -92,20 +92,20 @@ class NodeAttributes(MutableState):
     def label_of(self, rule: Element, banned: list[str]) -> str:
         """Return a label if a rule bans exactly the nodes that lack one attribute value, or else ""."""
         allowed = [node for node in self.stored if node not in banned]
-        for one in rule.all("expression") if read_score(rule.take("score")) == -ALWAYS else ():
+        for one in rule.all("expression") if parse_score(rule.take("score")) == -INFINITY else ():
             name, value = one.take("attribute"), one.take("value").casefold()
             nodes = [n for n, pairs in self.stored.items() if name in pairs and pairs[name].value.casefold() == value]
-            label = usable_name(f"{name}-{value}")
+            label = sanitize_name(f"{name}-{value}")
             if nodes and nodes == allowed and self.labels.setdefault(label, nodes) == nodes:
                 return label
         return ""
 
-    def _holds(self, rule: Element, node: str, more: Mapping[str, str]) -> bool | None:
+    def _evaluate(self, rule: Element, node: str, more: Mapping[str, str]) -> bool | None:
         combine = {"and": all, "or": any}.get(rule.take("boolean-op", "and"))
         values = {name: pair.value for name, pair in self.stored[node].items()} | {"#uname": node, "#kind": "cluster"}
         known = {*values, *more, *self.referenced_by(rule)}
         results = [
-            self._holds(one, node, more) if one.tag == "rule" else _compare(one, {**values, **more}, known)
+            self._evaluate(one, node, more) if one.tag == "rule" else _compare(one, {**values, **more}, known)
             for one in rule.children
         ]
         rule.accept()
@@ -128,5 +128,5 @@ def _compare(expression: Element, values: Mapping[str, str], known: set[str]) ->
         return compare(0, 1)
     if kind == "string":
         return compare(values[name].casefold(), wanted.casefold())
-    numbers = whole_number(values[name]), whole_number(wanted)
+    numbers = parse_unsigned(values[name]), parse_unsigned(wanted)
     return None if None in numbers else compare(*numbers)

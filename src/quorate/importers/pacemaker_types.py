@@ -11,7 +11,7 @@ from pathlib import PurePosixPath
 from typing import Final
 
 from quorate.importers.cib_values import Pairs
-from quorate.importers.drafts import DraftResource, whole_number
+from quorate.importers.drafts import DraftResource, parse_unsigned
 from quorate.importers.pacemaker_primitives import Primitive
 from quorate.importers.report import ImportReport, Part
 from quorate.model.base import LocalValue
@@ -33,7 +33,7 @@ DEVICE_OPTIONS: Final = {"-U": "UUID", "--uuid": "UUID", "-L": "LABEL", "--label
 _CIFS_PASSWORD: Final = re.compile(r"(?:^|,)pass(?:word2?|wd)?=(?:,,|[^,])+|((?:^|,)user(?:name)?=[^,%]*)%[^,]+")
 """Matches a password in mount options. Two commas escape one. Old configurations use username=NAME%PASSWORD."""
 LIBVIRT: Final = "qemu:///system"
-COLLECTIVE_UNITS: Final = {
+UMBRELLA_UNITS: Final = {
     "postgresql": "postgresql@15-main",
     "openvpn": "openvpn@NAME",
     "postfix": "postfix@-",
@@ -51,7 +51,7 @@ class Conversion(LocalValue):
     type: str
     names: Mapping[str, str]
     """Maps the agent's parameter names to the type's property names."""
-    equal: Mapping[str, tuple[str, ...]] = {}
+    equivalent: Mapping[str, tuple[str, ...]] = {}
     """Values of other parameters with which the agent behaves like the type."""
     defaults: Mapping[str, PropertyValue] = {}
     """The properties whose default differs between the agent and the type."""
@@ -64,7 +64,7 @@ ADDRESS: Final = Conversion(
 ROUTED_ADDRESS: Final = Conversion(
     "ip_address", {"ip": "address"}, {"nic": ("lo",), "cidr_netmask": ("32", "128")}, {"way": "routed"}
 )
-IN_CLOUDS: Final = {
+CLOUD_CONVERSIONS: Final = {
     "azure-lb": Conversion("probe_port", {"port": "port"}, defaults={"port": 61000}),
     "awsvip": Conversion("cloud_address", {"secondary_private_ip": "address"}, defaults={"provider": "aws-private"}),
     "aws-vpc-move-ip": Conversion(
@@ -100,7 +100,7 @@ PGSQLMS: Final = Conversion(
 REDIS: Final = Conversion("redis", {"port": "port", "user": "user"})
 
 
-class NewResource:
+class ResourceBuilder:
     """Builds a resource. It takes only values that the cluster will accept, and reports all others."""
 
     def __init__(self, report: ImportReport, name: str, type_name: str, manifest: Manifest | None) -> None:
@@ -122,21 +122,21 @@ class NewResource:
         elif found := [one for one in self.manifest.properties if one.name == name]:
             definition = found[0]
         else:
-            self.report.left_out(
+            self.report.mark_skipped(
                 part, warning("import_parameter", parameter=name, name=self.name, type=self.draft.type)
             )
             return False
         inside = next((secret for secret, _ in secrets_in_text(str(value))), "")
         if definition.secret or (inside and definition.may_be_secret):
-            self.need_secret(part, name)
+            self.require_secret(part, name)
             return True
-        if definition.kind is PropertyKind.INTEGER and isinstance(value, str) and whole_number(value) is not None:
+        if definition.kind is PropertyKind.INTEGER and isinstance(value, str) and parse_unsigned(value) is not None:
             value = int(value)
         if self.manifest is not None and not self._fits(part, definition, value):
             return False
         self.draft.properties[name] = value
         if inside:
-            self.report.differs(part, warning("secret_in_value", setting=name, name=self.name, secret=inside))
+            self.report.mark_changed(part, warning("secret_in_value", setting=name, name=self.name, secret=inside))
         part.accept()
         return True
 
@@ -145,41 +145,47 @@ class NewResource:
         if not self._fits(part, COMMON[name], value):
             return False
         self.draft.settings[name] = value
-        self.report.carried(part, f"{name} of resource {self.name}")
+        self.report.mark_imported(part, f"{name} of resource {self.name}")
         return True
 
-    def need_secret(self, part: Part, name: str) -> None:
+    def require_secret(self, part: Part, name: str) -> None:
         """Declare a secret in the file, and tell the administrator to supply its value."""
         self.draft.secrets.append(name)
-        self.report.differs(part, warning("import_secret", secret=name, name=self.name))
+        self.report.mark_changed(part, warning("import_secret", secret=name, name=self.name))
 
-    def require_the_rest(self, part: Part) -> None:
+    def report_missing(self, part: Part) -> None:
         """Report the properties that the type requires but the source lacks."""
         for one in self.manifest.properties if self.manifest is not None else ():
             applies = not one.only_with or self.draft.properties.get(one.only_with[0]) in one.only_with[1]
             if one.required and applies and one.name not in (*self.draft.properties, *self.draft.secrets):
                 if one.secret:
-                    self.need_secret(part, one.name)
+                    self.require_secret(part, one.name)
                 else:
-                    self.report.differs(part, warning("import_property_missing", property=one.name, name=self.name))
+                    self.report.mark_changed(
+                        part, warning("import_property_missing", property=one.name, name=self.name)
+                    )
 
     def _fits(self, part: Part, definition: PropertyDefinition, value: PropertyValue) -> bool:
         problems = check_value(definition, value, "")
         for problem in problems:
-            self.report.left_out(part, warning("import_value", setting=part.title, name=self.name, why=problem.what))
+            self.report.mark_skipped(
+                part, warning("import_value", setting=part.title, name=self.name, why=problem.what)
+            )
         return not problems
 
 
-def new_resource(report: ImportReport, find: FindType, primitive: Primitive, name: str) -> NewResource | None:
+def convert_primitive(report: ImportReport, find: FindType, primitive: Primitive, name: str) -> ResourceBuilder | None:
     """Return the resource for a primitive that runs on one node. If no type fits, report it and return None."""
     element, agent, given = primitive.element, primitive.agent, primitive.parameters()
-    match primitive.family, primitive.provider:
+    match primitive.resource_class, primitive.provider:
         case "ocf", "heartbeat" if conversion := _conversion(agent, given):
             builder = _converted(report, find, name, conversion, given)
             if conversion is MACHINE:
                 _complete_machine(builder, primitive, given)
         case "ocf", _ if refusal := agent_refusal(agent):
-            report.left_out(element, warning("import_refused", name=element.title, why=f"the agent {agent} {refusal}"))
+            report.mark_skipped(
+                element, warning("import_refused", name=element.title, why=f"the agent {agent} {refusal}")
+            )
             return None
         case "ocf", provider if provider != "pacemaker" or agent in INDEPENDENT_AGENTS:
             builder = _with_agent(_empty(report, find, name, f"ocf:{provider}:{agent}", element), given)
@@ -188,46 +194,48 @@ def new_resource(report: ImportReport, find: FindType, primitive: Primitive, nam
         case "systemd" | "service" | "lsb" | "upstart", _:
             unit = agent.removesuffix(".service")
             if isinstance(found := find(f"systemd:{unit}"), str):
-                report.left_out(element, warning("import_refused", name=element.title, why=found))
+                report.mark_skipped(element, warning("import_refused", name=element.title, why=found))
                 return None
-            builder = NewResource(report, name, f"systemd:{unit}", found)
-            if unit in COLLECTIVE_UNITS:
-                real = COLLECTIVE_UNITS[unit]
-                report.differs(element, warning("import_collective_unit", name=name, unit=unit, real=real))
-            elif primitive.family != "systemd":
-                report.differs(element, warning("import_init_script", name=name, script=agent, unit=unit))
+            builder = ResourceBuilder(report, name, f"systemd:{unit}", found)
+            if unit in UMBRELLA_UNITS:
+                real = UMBRELLA_UNITS[unit]
+                report.mark_changed(element, warning("import_collective_unit", name=name, unit=unit, real=real))
+            elif primitive.resource_class != "systemd":
+                report.mark_changed(element, warning("import_init_script", name=name, script=agent, unit=unit))
         case _:
-            kind = ":".join(filter(None, (primitive.family, primitive.provider, agent))) or "none"
-            report.left_out(element, warning("import_no_type", name=element.title, agent=kind))
+            kind = ":".join(filter(None, (primitive.resource_class, primitive.provider, agent))) or "none"
+            report.mark_skipped(element, warning("import_no_type", name=element.title, agent=kind))
             return None
-    builder.require_the_rest(element)
+    builder.report_missing(element)
     return builder
 
 
-def new_replicated(report: ImportReport, find: FindType, primitive: Primitive, name: str) -> NewResource | None:
+def convert_promotable(report: ImportReport, find: FindType, primitive: Primitive, name: str) -> ResourceBuilder | None:
     """Return the resource for a promotable clone's primitive, or None if no type has such replicas."""
     element, given = primitive.element, primitive.parameters()
-    match primitive.family, primitive.provider, primitive.agent:
+    match primitive.resource_class, primitive.provider, primitive.agent:
         case "ocf", "heartbeat", "pgsql" | "pgsqlms" as agent:
             builder = _converted(report, find, name, PGSQL if agent == "pgsql" else PGSQLMS, given)
-            report.differs(element, warning("import_postgresql", name=name))
+            report.mark_changed(element, warning("import_postgresql", name=name))
         case "ocf", "heartbeat", "redis" if given.keys() <= REDIS.names.keys():
             builder = _converted(report, find, name, REDIS, given)
-            report.differs(element, warning("import_redis", name=name))
+            report.mark_changed(element, warning("import_redis", name=name))
         case "ocf", "linbit" | "heartbeat", "drbd" if "drbd_resource" in given:
             for name_of_files in ("drbd_resource", "drbdconf"):
                 if name_of_files in given:
                     given[name_of_files].part.accept()
-            report.differs(element, warning("import_drbd", name=name, resource=quoted(given["drbd_resource"].value)))
+            report.mark_changed(
+                element, warning("import_drbd", name=name, resource=quoted(given["drbd_resource"].value))
+            )
             return _converted(report, find, name, Conversion(REPLICATED_DISK, {}), given)
         case "ocf", provider, agent if isinstance(find(type_name := f"{AGENT_TYPES}{provider}:{agent}"), Manifest):
             builder = _with_agent(_empty(report, find, name, type_name, element), given)
-            report.differs(element, warning("import_replicated_agent", name=name))
+            report.mark_changed(element, warning("import_replicated_agent", name=name))
         case _:
             return None
     if builder.manifest is not None and not builder.manifest.keeps_acknowledged_changes:
         builder.draft.settings["acceptable_loss"] = "any"  # under Pacemaker, a failover could lose changes, too
-    builder.require_the_rest(element)
+    builder.report_missing(element)
     return builder
 
 
@@ -246,26 +254,28 @@ def _conversion(agent: str, given: Pairs) -> Conversion | None:
         case "VirtualDomain" if values.get("hypervisor", LIBVIRT) == LIBVIRT and "config" in values:
             return MACHINE
         case _:
-            return IN_CLOUDS.get(agent)
+            return CLOUD_CONVERSIONS.get(agent)
 
 
-def _empty(report: ImportReport, find: FindType, name: str, type_name: str, part: Part) -> NewResource:
+def _empty(report: ImportReport, find: FindType, name: str, type_name: str, part: Part) -> ResourceBuilder:
     found = find(type_name)
     if isinstance(found, str):
-        report.differs(part, warning("import_type_unusable", name=name, type=type_name, why=found))
-    return NewResource(report, name, type_name, None if isinstance(found, str) else found)
+        report.mark_changed(part, warning("import_type_unusable", name=name, type=type_name, why=found))
+    return ResourceBuilder(report, name, type_name, None if isinstance(found, str) else found)
 
 
-def _with_agent(builder: NewResource, given: Pairs) -> NewResource:
+def _with_agent(builder: ResourceBuilder, given: Pairs) -> ResourceBuilder:
     for pair in given.values():
         builder.set_property(pair.part, pair.name, pair.value)
     return builder
 
 
-def _converted(report: ImportReport, find: FindType, name: str, conversion: Conversion, given: Pairs) -> NewResource:
+def _converted(
+    report: ImportReport, find: FindType, name: str, conversion: Conversion, given: Pairs
+) -> ResourceBuilder:
     manifest = find(conversion.type)
     assert isinstance(manifest, Manifest), "every machine has the built-in types"
-    builder = NewResource(report, name, conversion.type, manifest)
+    builder = ResourceBuilder(report, name, conversion.type, manifest)
     builder.draft.properties |= conversion.defaults
     # If two parameters map to the same property, the later one in the table wins, as in the agent.
     for pair in (given[parameter] for parameter in conversion.names if parameter in given):
@@ -277,38 +287,40 @@ def _converted(report: ImportReport, find: FindType, name: str, conversion: Conv
             value = f"{DEVICE_OPTIONS[option]}={rest.strip()}"
         elif target == "network" and ":" in value:
             value, _, label = value.partition(":")
-            report.differs(pair.part, warning("import_setting", setting=f"the label {label}", name=f"resource {name}"))
+            report.mark_changed(
+                pair.part, warning("import_setting", setting=f"the label {label}", name=f"resource {name}")
+            )
         elif target == "options" and (found := _CIFS_PASSWORD.subn(r"\1", value))[1]:
             value = found[0].lstrip(",")
-            builder.need_secret(pair.part, "password")
+            builder.require_secret(pair.part, "password")
         builder.set_property(pair.part, target, [*value.split(",")] if target == "route_tables" else value)
     for pair in given.values():
-        if pair.value in conversion.equal.get(pair.name, ()):
-            report.unneeded(pair.part)
+        if pair.value in conversion.equivalent.get(pair.name, ()):
+            report.mark_unneeded(pair.part)
     if conversion is FILE_SYSTEM:
         options = str(builder.draft.properties.get("options", "")).split(",")
         if rights := [right for right in ("suid", "dev") if not {right, f"no{right}"} & {*options}]:
             added, previous = ",".join(f"no{right}" for right in rights), ",".join(rights)
-            report.differs(
+            report.mark_changed(
                 given["fstype"].part, warning("import_mount_options", name=name, added=added, former=previous)
             )
     return builder
 
 
-def _complete_machine(builder: NewResource, primitive: Primitive, given: Pairs) -> None:
+def _complete_machine(builder: ResourceBuilder, primitive: Primitive, given: Pairs) -> None:
     """Add a virtual machine's domain name and its live migration URI."""
     definition = given["config"]
     domain = PurePosixPath(definition.value).stem
     builder.set_property(definition.part, "domain", domain)
-    builder.report.differs(
+    builder.report.mark_changed(
         definition.part, warning("import_domain", name=builder.name, domain=domain, file=definition.value)
     )
     migrates, transport = primitive.meta().get("allow-migrate"), given.get("migration_transport")
-    if migrates is not None and migrates.truth:
+    if migrates is not None and migrates.as_bool:
         scheme = f"qemu+{transport.value}" if transport is not None and transport.value else "qemu"
         builder.set_property(migrates.part, "migrate_to", scheme + "://{node}/system")
-        builder.report.carried(migrates.part, f"migrate_to of resource {builder.name}")
+        builder.report.mark_imported(migrates.part, f"migrate_to of resource {builder.name}")
         if transport is not None:
             transport.part.accept()
     elif transport is not None:
-        builder.report.unneeded(transport.part)
+        builder.report.mark_unneeded(transport.part)

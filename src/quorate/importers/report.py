@@ -23,7 +23,7 @@ class ImportedLine(Value, frozen=True, kw_only=True):
     result: str = ""
 
 
-class Imported(Value, frozen=True, kw_only=True):
+class ImportResult(Value, frozen=True, kw_only=True):
     """The result of an import: the text of a configuration file, and a report on every part of the source."""
 
     text: str
@@ -42,7 +42,7 @@ State = Literal["unread", "overridden", "read", "closed"]
 - `closed`: the part is reported with everything in it."""
 
 
-class Tracked:
+class TrackedPart:
     """The base class of parts, which holds their line number and state."""
 
     def __init__(self, line: int) -> None:
@@ -87,35 +87,35 @@ class ImportReport:
         self._lines: list[ImportedLine] = []
         self._problems: list[tuple[int, Problem]] = []
         self._unneeded: list[Part] = []
-        self._matter: set[Part] = set()
+        self._significant: set[Part] = set()
         """The parts that were carried over or left out. Such a default can still be unneeded for another object."""
         source.accept()
 
-    def carried(self, part: Part, result: str) -> None:
+    def mark_imported(self, part: Part, result: str) -> None:
         """Record what a part was converted to."""
         part.accept()
-        self._matter.add(part)
+        self._significant.add(part)
         self._lines.append(ImportedLine(line=part.line, source=part.title, result=result))
 
-    def unneeded(self, part: Part) -> None:
+    def mark_unneeded(self, part: Part) -> None:
         """Record that a part has no effect, or that Quorate behaves the same without it."""
         part.accept()
         self._unneeded.append(part)
 
-    def unused(self, part: Part, why: str) -> None:
+    def mark_unused(self, part: Part, why: str) -> None:
         """Record that the source itself does not use a part, so nothing in it matters."""
         part.state = "closed"
         self._lines.append(ImportedLine(line=part.line, source=f"{part.title}, {why}"))
 
-    def differs(self, part: Part, problem: Problem) -> None:
+    def mark_changed(self, part: Part, problem: Problem) -> None:
         """Record that a part was carried over with a different meaning."""
         part.accept()
         self._problems.append((part.line, replace(problem, where=f"line {part.line}")))
 
-    def left_out(self, part: Part, problem: Problem | None = None) -> None:
+    def mark_skipped(self, part: Part, problem: Problem | None = None) -> None:
         """Record that a part was left out with everything in it. `problem` can say why, and what to do instead."""
-        self._matter.add(part)
-        self.differs(part, problem or warning("import_setting", setting=part.title, name=part.holder))
+        self._significant.add(part)
+        self.mark_changed(part, problem or warning("import_setting", setting=part.title, name=part.holder))
         part.state = "closed"
 
     def problems(self) -> tuple[Problem, ...]:
@@ -123,39 +123,39 @@ class ImportReport:
         self._report_rest(self._source)
         return tuple(problem for _, problem in sorted(dict.fromkeys(self._problems), key=lambda one: one[0]))
 
-    def finish(self, configuration: Configuration, name: str, notes: Sequence[str] = ()) -> Imported:
+    def finish(self, configuration: Configuration, name: str, notes: Sequence[str] = ()) -> ImportResult:
         """Return the configuration file, headed by `notes` and the report. `name` is the source's name."""
         problems = self.problems()
         needless = (
             ImportedLine(line=one.line, source=f"{one.title} of {one.holder}")
             for one in self._unneeded
-            if one not in self._matter
+            if one not in self._significant
         )
         lines = sorted(dict.fromkeys((*self._lines, *needless)), key=lambda one: one.line)
-        carried = tuple(one for one in lines if one.result)
-        unneeded = tuple(one for one in lines if not one.result)
+        mark_imported = tuple(one for one in lines if one.result)
+        mark_unneeded = tuple(one for one in lines if not one.result)
         sections = {
             "Not carried over, or with another meaning:": [f"{one.where}: {one.what}" for one in problems],
             "Where the source sets nothing, the defaults of Quorate apply:": notes,
-            "Carried over:": [f"line {one.line}: {one.source} -> {one.result}" for one in carried],
-            "Not needed:": [f"line {one.line}: {one.source}" for one in unneeded],
+            "Carried over:": [f"line {one.line}: {one.source} -> {one.result}" for one in mark_imported],
+            "Not needed:": [f"line {one.line}: {one.source}" for one in mark_unneeded],
         }
         comments = [f"Generated from {name}. Check the file, then look at the plan: quorate apply -f FILE --dry-run"]
         for heading, entries in sections.items():
             comments += ["", heading, *(f"  {entry}" for entry in entries)] if entries else []
         clean = [" ".join(comment.splitlines()) for comment in comments]
         text = write_file(configuration, [*clean, ""])
-        return Imported(text=text, carried_over=carried, not_needed=unneeded, not_carried_over=problems)
+        return ImportResult(text=text, carried_over=mark_imported, not_needed=mark_unneeded, not_carried_over=problems)
 
     def _report_rest(self, part: Part) -> None:
         match part.state:
             case "unread":
-                self.left_out(part)
+                self.mark_skipped(part)
             case "overridden":
-                self.unused(part, "which another value overrides")
+                self.mark_unused(part, "which another value overrides")
             case "read":
                 for detail in part.unread_details():
-                    self.differs(part, warning("import_setting", setting=detail, name=part.title))
+                    self.mark_changed(part, warning("import_setting", setting=detail, name=part.title))
                 for inner in part.parts():
                     self._report_rest(inner)
             case "closed":
