@@ -19,7 +19,7 @@ import time
 
 from figures import exit_status, report_runs, sized
 from quorate.lab import failover_phases
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import PROGRAM, TARGET, Scenario, prefer_own_programs
@@ -36,12 +36,12 @@ def formation(profile: str) -> tuple[Scenario, float, float]:
     """
     directory = default_directory(LAB)
     if directory.exists():
-        clear(directory)
+        destroy_lab(directory)
     scenario = Scenario(Lab.create(LAB, 3, profile, namespaces=True), lambda _: None)
     began_s = boot_time_s()
     scenario.bring_up()
     scenario.allow_repeated_failures()
-    entries = failover_phases.read(scenario.lab.directory, began_s)
+    entries = failover_phases.read_logs(scenario.lab.directory, began_s)
     # The logs tell the times. Commands that ask again and again would take the processor time that the nodes need.
     up_s = max(entry.at_s for entry in entries if entry.fields.get("branch") in {"first forming", "admit"})
     voting_s = max(entry.at_s for entry in entries if str(entry.fields.get("detail", "")).endswith("and votes"))
@@ -57,10 +57,10 @@ def joins(scenario: Scenario, runs: int) -> list[float]:
         scenario.lab.power_on(3, program=None)
         time.sleep(1.0)
         began_s = boot_time_s()
-        scenario.lab.recipe(lambda _: None, PROGRAM).run(scenario.lab.machine(3))
-        scenario.until("node3 is up", lambda: _state(scenario, "node3") == "up", eager=True)
+        scenario.lab.bootstrap(lambda _: None, PROGRAM).run(scenario.lab.machine(3))
+        scenario.wait_until("node3 is up", lambda: _state(scenario, "node3") == "up", eager=True)
         found.append(boot_time_s() - began_s)  # includes the command that asks: about 0.3 s
-        scenario.until("all vote", lambda: scenario.all_vote(3), 60.0)
+        scenario.wait_until("all vote", lambda: scenario.has_voters_up(3), 60.0)
     return found
 
 
@@ -82,9 +82,9 @@ def cold(scenario: Scenario, runs: int, start_s: float) -> list[float]:
             began_s = boot_time_s()
             for machine in scenario.lab.plan.node_machines:
                 scenario.lab.power_on(machine.name, program=PROGRAM)
-            scenario.until("the group answers", lambda: bool(scenario.answering()), 60.0)
+            scenario.wait_until("the group answers", lambda: bool(scenario.serving_node()), 60.0)
             found.append(boot_time_s() - began_s - start_s)
-        scenario.until("all vote", lambda: scenario.all_vote(3), 60.0)
+        scenario.wait_until("all vote", lambda: scenario.has_voters_up(3), 60.0)
         time.sleep(1.0)
     return found
 
@@ -108,7 +108,7 @@ def main() -> None:
         values = cold(scenario, options.runs, start_s)
         report_runs(f"cold start of three nodes to the group online [{profile}]", values, "s", 4.0)
     finally:
-        clear(default_directory(LAB))
+        destroy_lab(default_directory(LAB))
 
 
 if __name__ == "__main__":

@@ -111,7 +111,7 @@ def measure_quorate(scenario: Scenario, runs: int) -> None:
         rule = f"add rule ip t c ip saddr {CLIENT_NETWORK.address(lab.machine(node).host)} icmp type echo-request drop"
         run(lab, "client", "nft", rule)
         scenario.wait_online(began_s)
-        entries = failover_phases.read(lab.directory, began_s)
+        entries = failover_phases.read_logs(lab.directory, began_s)
         result_s = next(one.at_s for one in entries if one.machine == node and one.event.startswith("check"))
         losses.append(1000 * (next(one.at_s for one in entries if one.event == "group online") - result_s))
         run(lab, "client", "nft", "flush chain ip t c")

@@ -25,7 +25,7 @@ from pathlib import Path
 from figures import exit_status, report, report_runs, sized
 from quorate.adapters import file_systems
 from quorate.lab import backends, failover_phases
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario
 from quorate.lab.type_check.trial_cluster import TrialCluster
@@ -152,7 +152,7 @@ def addresses_s(count: int) -> float:
     """Return how many seconds it takes to bring a group with this number of addresses online."""
     directory = default_directory(LAB)
     if directory.exists():
-        clear(directory)
+        destroy_lab(directory)
     scenario = Scenario(Lab.create(LAB, 3, "fast", namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
@@ -164,10 +164,10 @@ def addresses_s(count: int) -> float:
         assert done.returncode == 0, done.stderr
         began_s = boot_time_s()
         scenario.cli(1, "group", "start", "many", "--wait")
-        entries = failover_phases.read(lab.directory, began_s)
+        entries = failover_phases.read_logs(lab.directory, began_s)
         return max(entry.at_s for entry in entries if entry.event == "group online") - began_s
     finally:
-        clear(directory)
+        destroy_lab(directory)
 
 
 if __name__ == "__main__":

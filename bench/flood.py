@@ -24,7 +24,7 @@ from real_nodes.overload import NodeLogs
 
 import many_groups
 from figures import exit_status, report, report_runs, sized
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
@@ -92,13 +92,13 @@ def flood(lab: Lab) -> Iterator[None]:
 def take_over(scenario: Scenario, *, is_flooded: bool) -> float:
     """Let node2 lose power with the group. Return the outage in ms."""
     lab = scenario.lab
-    scenario.until("three nodes vote", lambda: scenario.all_vote(3), TIMEOUT_S)
+    scenario.wait_until("three nodes vote", lambda: scenario.has_voters_up(3), TIMEOUT_S)
     if scenario.owner().name != "node2":
         scenario.cli(1, "group", "move", GROUP, "--to", "node2", "--wait")
     with flood(lab) if is_flooded else contextlib.nullcontext():
         time.sleep(LEAD_S)
         began_s = lab.power_off(2)
-        scenario.until("another node answers", lambda: scenario.answering() not in {"", "node2"}, TIMEOUT_S)
+        scenario.wait_until("another node answers", lambda: scenario.serving_node() not in {"", "node2"}, TIMEOUT_S)
         outage_ms = scenario.measure_outage(began_s).outage_ms
     print(f"  {'with' if is_flooded else 'without'} the flood: {outage_ms:.0f} ms", flush=True)
     lab.power_on(2, program=PROGRAM)
@@ -139,12 +139,12 @@ def main() -> None:
     prefer_own_programs()
     directory = default_directory(LAB)
     if directory.exists():
-        clear(directory)
+        destroy_lab(directory)
     scenario = Scenario(Lab.create(LAB, 3, chosen.profile, namespaces=True), lambda _: None)
     try:
         measure(scenario, chosen.groups, chosen.runs, chosen.profile)
     finally:
-        clear(directory)
+        destroy_lab(directory)
 
 
 if __name__ == "__main__":

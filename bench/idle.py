@@ -21,7 +21,7 @@ from figures import exit_status, report, sized
 from quorate.adapters.process.proc import stat_fields
 from quorate.core.authority.timings import PROFILES
 from quorate.lab.backends import processes_by_role
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario, prefer_own_programs
 
@@ -91,7 +91,7 @@ def main() -> None:
     prefer_own_programs()
     directory = default_directory(LAB)
     if directory.exists():
-        clear(directory)
+        destroy_lab(directory)
     try:
         scenario = Scenario(Lab.create(LAB, 3, options.profile, namespaces=True), lambda _: None)
         scenario.bring_up()
@@ -122,7 +122,7 @@ def main() -> None:
             name = f"{node} ({what}) [{profile}]: additional processor time with {options.groups} online groups"
             report(name, more, "% of a core", GROUPS_PERCENT)
     finally:
-        clear(directory)
+        destroy_lab(directory)
 
 
 if __name__ == "__main__":

@@ -63,7 +63,7 @@ def measure(scenario: Scenario, fault: Callable[[str], object]) -> float:
         return [node for node in NODES if run(lab, node, "ip", "address", "show", "to", ADDRESS)]
 
     time.sleep(3.0)  # a node that has just started cannot take over yet
-    scenario.until("one node has the address", lambda: len(owners()) == 1)
+    scenario.wait_until("one node has the address", lambda: len(owners()) == 1)
     (owner,) = owners()
     found_ms = outage_ms(scenario, lambda: fault(owner))
     if lab.backend.is_on(lab.machine(owner)):

@@ -14,7 +14,7 @@ import time
 
 from figures import exit_status, report, report_runs, sized
 from quorate.lab import outages
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import LabError, default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import PROGRAM, TARGET, Scenario, prefer_own_programs
@@ -39,7 +39,7 @@ def measure(profile: str, runs: int, *, owner: bool) -> tuple[list[float], int]:
     """
     directory = default_directory(LAB)
     if directory.exists():
-        clear(directory)
+        destroy_lab(directory)
     scenario = Scenario(Lab.create(LAB, 2, profile, namespaces=True, quorum="share"), lambda _: None)
     found: list[float] = []
     both = 0
@@ -61,13 +61,13 @@ def measure(profile: str, runs: int, *, owner: bool) -> tuple[list[float], int]:
                 else:
                     time.sleep(6.0)
                 time.sleep(0.5)
-            probes = outages.read(scenario.record_path)
-            both += len(outages.both_active(probes))
+            probes = outages.read_probes(scenario.record_path)
+            both += len(outages.find_split_brain(probes))
             found.append(max(0.0, outages.longest_ms(probes) - start_ms))
             scenario.lab.power_on(victim, program=PROGRAM)
-            scenario.until("either may go on alone", lambda: settled(scenario), 60.0)
+            scenario.wait_until("either may go on alone", lambda: settled(scenario), 60.0)
     finally:
-        clear(directory)
+        destroy_lab(directory)
     return found, both
 
 

@@ -17,7 +17,7 @@ from statistics import median
 
 from figures import exit_status, report, sized
 from quorate.lab import backends, failover_phases
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.cluster_start import wait_for_idle_cpu
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import PROGRAM, Scenario
@@ -70,14 +70,14 @@ def main() -> None:
     chosen = parser.parse_args()
     directory = default_directory(LAB)
     if directory.exists():
-        clear(directory)
+        destroy_lab(directory)
     scenario = Scenario(Lab.create(LAB, NODES, chosen.profile, namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
         scenario.allow_repeated_failures()
         measure(scenario, chosen.groups, chosen.profile, chosen.runs)
     finally:
-        clear(directory)
+        destroy_lab(directory)
 
 
 def measure(scenario: Scenario, groups: int, profile: str, runs: int) -> None:
@@ -88,7 +88,7 @@ def measure(scenario: Scenario, groups: int, profile: str, runs: int) -> None:
     times = [take_over(scenario, lost)]
     for _ in range(runs - 1):
         scenario.lab.power_on(2, program=PROGRAM)
-        scenario.until("three nodes vote", lambda: scenario.all_vote(NODES), TIMEOUT_S)
+        scenario.wait_until("three nodes vote", lambda: scenario.has_voters_up(NODES), TIMEOUT_S)
         time.sleep(2.0)
         move_back(scenario, groups, lost)
         times.append(take_over(scenario, lost))
@@ -103,7 +103,7 @@ def move_back(scenario: Scenario, groups: int, lost: int) -> None:
     """Give node2 its groups again, and wait until the nodes are calm."""
     began_s = boot_time_s()
     run(scenario, MOVE_BACK, groups)
-    scenario.until("all groups are back", lambda: len(online(scenario, began_s)) >= lost, TIMEOUT_S)
+    scenario.wait_until("all groups are back", lambda: len(online(scenario, began_s)) >= lost, TIMEOUT_S)
     wait_for_idle_cpu()
 
 
@@ -111,9 +111,9 @@ def take_over(scenario: Scenario, lost: int) -> tuple[float, float, float]:
     """Switch node2 off. Return the seconds of the takeover, and the ms for its declaration and its assignments."""
     off_s = boot_time_s()
     scenario.lab.power_off(2)
-    scenario.until("all are online again", lambda: len(online(scenario, off_s)) >= lost, TIMEOUT_S)
+    scenario.wait_until("all are online again", lambda: len(online(scenario, off_s)) >= lost, TIMEOUT_S)
     taken_over_s = max(online(scenario, off_s).values()) - off_s
-    entries = failover_phases.read(scenario.lab.directory, off_s)
+    entries = failover_phases.read_logs(scenario.lab.directory, off_s)
     ends = {"declaration", "takeover"}
     declaration_s = next(e.at_s for e in entries if e.event == "authority" and e.fields.get("branch") in ends)
     assigned = [e.at_s for e in entries if e.event == "assignment" and e.fields.get("cause") == "node_lost"]
@@ -131,7 +131,7 @@ def start(scenario: Scenario, groups: int) -> float:
     """Bring all groups online. Return the seconds until the last one is online."""
     began_s = boot_time_s()
     run(scenario, START, groups)
-    scenario.until("all groups are online", lambda: len(online(scenario, began_s)) >= groups, TIMEOUT_S)
+    scenario.wait_until("all groups are online", lambda: len(online(scenario, began_s)) >= groups, TIMEOUT_S)
     return max(online(scenario, began_s).values()) - began_s
 
 
@@ -145,7 +145,7 @@ def run(scenario: Scenario, program: str, groups: int) -> None:
 
 def online(scenario: Scenario, since_s: float) -> dict[object, float]:
     """Return for each group when it first came online after `since_s`. All times are boot times in seconds."""
-    entries = reversed(failover_phases.read(scenario.lab.directory, since_s))
+    entries = reversed(failover_phases.read_logs(scenario.lab.directory, since_s))
     return {e.fields.get("group"): e.at_s for e in entries if e.event == "group online"}
 
 

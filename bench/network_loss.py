@@ -19,7 +19,7 @@ from real_nodes import store_prober
 
 from figures import exit_status, report_runs, sized
 from quorate.core.authority.timings import PROFILES
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario, prefer_own_programs
 from quorate.runtime.clock import boot_time_s
@@ -41,7 +41,7 @@ def gap_ms(lab: Lab, writer: str, network: str, record: Path) -> float:
         time.sleep(BEFORE_S)
         began_s = boot_time_s()
         for name in ("node1", "node2"):
-            lab.cut(name, "others", networks=[network])
+            lab.partition(name, "others", networks=[network])
         writing.wait(BEFORE_S + AFTER_S + 10)
     finally:
         writing.kill()
@@ -59,7 +59,7 @@ def main() -> None:
     prefer_own_programs()
     directory = default_directory(LAB)
     if directory.exists():
-        clear(directory)
+        destroy_lab(directory)
     try:
         scenario = Scenario(Lab.create(LAB, 3, options.profile, namespaces=True), lambda _: None)
         scenario.bring_up()
@@ -76,7 +76,7 @@ def main() -> None:
             f"next write to the database after the loss of one network [{options.profile}]", found, "ms", timeout_ms
         )
     finally:
-        clear(directory)
+        destroy_lab(directory)
 
 
 if __name__ == "__main__":

@@ -13,7 +13,7 @@ from typing import Final
 
 from figures import LEFT_OUT
 from quorate.lab import backends, outages
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import TARGET, Scenario
@@ -35,11 +35,11 @@ def machines(name: str) -> Iterator[Scenario]:
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
     directory = default_directory(name)
-    clear(directory)
+    destroy_lab(directory)
     try:
         yield Scenario(Lab.create(name, len(NODES), "default", namespaces=True), lambda _: None)
     finally:
-        clear(directory)
+        destroy_lab(directory)
 
 
 def run(lab: Lab, machine: str, *words: str, timeout_s: float = TIMEOUT_S) -> str:
@@ -64,7 +64,7 @@ def outage_ms(scenario: Scenario, act: Callable[[], object]) -> float:
     """Call `act` while the prober runs. Return the longest time without an answer of the web server."""
 
     def answers_again() -> bool:
-        probes = outages.read(scenario.record_path)
+        probes = outages.read_probes(scenario.record_path)
         return probes[-1].ok and any(not one.ok or one.node != probes[0].node for one in probes)
 
     scenario.record_path.unlink(missing_ok=True)
@@ -72,22 +72,26 @@ def outage_ms(scenario: Scenario, act: Callable[[], object]) -> float:
         time.sleep(0.3)
         pause_at_random(1.0)
         act()
-        scenario.until("the web server answers again", answers_again, TIMEOUT_S)
+        scenario.wait_until("the web server answers again", answers_again, TIMEOUT_S)
         time.sleep(0.5)
-    return outages.longest_ms(outages.read(scenario.record_path))
+    return outages.longest_ms(outages.read_probes(scenario.record_path))
 
 
 def first_answer_ms(scenario: Scenario, silence_s: float) -> float:
     """Silence all networks for this time. Return the time from their return until the web server answers."""
 
     def answers() -> list[float]:
-        return [one.completed_ms for one in outages.read(scenario.record_path) if one.ok and one.completed_ms > back_ms]
+        return [
+            one.completed_ms
+            for one in outages.read_probes(scenario.record_path)
+            if one.ok and one.completed_ms > back_ms
+        ]
 
     scenario.record_path.unlink(missing_ok=True)
     with probing(scenario.lab, TARGET, scenario.record_path):
         time.sleep(0.5)
-        scenario.lab.silence()
+        scenario.lab.partition_all()
         time.sleep(silence_s)
         back_ms = 1000 * scenario.lab.heal()
-        scenario.until("the web server answers again", lambda: bool(answers()), TIMEOUT_S)
+        scenario.wait_until("the web server answers again", lambda: bool(answers()), TIMEOUT_S)
     return min(answers()) - back_ms

@@ -18,7 +18,7 @@ from statistics import median
 
 from figures import exit_status, report, report_runs, sized
 from quorate.lab import backends, outages
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
@@ -39,7 +39,7 @@ class Bench:
     def __init__(self, profile: str, runs: int) -> None:
         directory = default_directory(LAB)
         if directory.exists():
-            clear(directory)
+            destroy_lab(directory)
         self.runs = runs
         self.profile = profile
         self.both = 0
@@ -68,7 +68,7 @@ class Bench:
 
     def whole(self) -> None:
         """Wait until three nodes vote again, then a little longer."""
-        self.scenario.until("three nodes vote", lambda: self.scenario.all_vote(3), 60.0)
+        self.scenario.wait_until("three nodes vote", lambda: self.scenario.has_voters_up(3), 60.0)
         time.sleep(1.5)
 
     def probe(self, act: Callable[[], float], *, settle_s: float = 0.5, online: bool = True) -> float:
@@ -81,8 +81,8 @@ class Bench:
             if online:
                 self.scenario.wait_online(began_s)
             time.sleep(settle_s)
-        probes = outages.read(path)
-        self.both += len(outages.both_active(probes))
+        probes = outages.read_probes(path)
+        self.both += len(outages.find_split_brain(probes))
         return outages.longest_ms(probes)
 
     def say(
@@ -117,7 +117,7 @@ class Bench:
         for _ in range(self.runs):
             owner = self.scenario.owner().name
             self.place(owner)
-            found.append(self.probe(lambda o=owner: lab.cut(o, "others")))  # type: ignore[misc]
+            found.append(self.probe(lambda o=owner: lab.partition(o, "others")))  # type: ignore[misc]
             lab.heal()
             self.whole()
         return found
@@ -170,7 +170,7 @@ class Bench:
             def act() -> float:
                 began_s = boot_time_s()
                 for name in ("node1", "node2"):
-                    lab.cut(name, "others", networks=["a"])
+                    lab.partition(name, "others", networks=["a"])
                 return began_s
 
             found.append(self.probe(act, settle_s=3.0, online=False))
@@ -210,7 +210,7 @@ def main() -> None:
             bench.say("loss of one of two networks", bench.one_network(), 0, beyond_start=False)
         report(f"two nodes active at the same time [{options.profile}]", bench.both, "cases", 0)
     finally:
-        clear(default_directory(LAB))
+        destroy_lab(default_directory(LAB))
 
 
 if __name__ == "__main__":

@@ -32,7 +32,7 @@ from figures import CHANCE_OF_WORST, exit_status, report, sized
 from quorate.core.authority.timings import PROFILES
 from quorate.lab import failover_phases, outages
 from quorate.lab.backends import processes_by_role
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import PROGRAM, TARGET, Scenario, prefer_own_programs
@@ -88,7 +88,7 @@ def measure(nodes: int, profile: str, seconds: float, loops: int) -> None:
     """Start a cluster, load the machine, switch the owner off, and print the figures."""
     directory = default_directory(LAB)
     if directory.exists():
-        clear(directory)
+        destroy_lab(directory)
     lease_s = PROFILES[profile].lease_s
     what = f"{nodes} nodes" if nodes > 1 else "one node alone"
     scenario = Scenario(Lab.create(LAB, nodes, profile, namespaces=True), lambda _: None)
@@ -114,10 +114,10 @@ def measure(nodes: int, profile: str, seconds: float, loops: int) -> None:
                 scenario.wait_online(began_s, ROOM_S / 2)
             time.sleep(seconds / 2)
             after = [line for line in logs.stops() if line not in before]
-        probes = outages.read(scenario.record_path)
-        result = [o for o in outages.outages(probes) if o.end_ms is None or o.end_ms >= began_s * 1000]
+        probes = outages.read_probes(scenario.record_path)
+        result = [o for o in outages.find_outages(probes) if o.end_ms is None or o.end_ms >= began_s * 1000]
         takeover = max((o.length_ms for o in result if o.begin_ms <= began_s * 1000 + 1000), default=0.0)
-        phases = failover_phases.phases(failover_phases.read(directory, began_s), "web", began_s)
+        phases = failover_phases.measure_phases(failover_phases.read_logs(directory, began_s), "web", began_s)
         for line in before + after:
             print(f"  {line}")
         name = f"{what} [{profile}], {loops} busy loops"
@@ -127,10 +127,10 @@ def measure(nodes: int, profile: str, seconds: float, loops: int) -> None:
             f"{name}: shortest remaining lease", rest_ms, "ms", larger_is_better=True, chance=CHANCE_OF_WORST, note=note
         )
         word = "takeover after a power loss" if nodes > 1 else "group answers again after a power loss"
-        note = phases.sentence() if phases else ""
+        note = phases.describe() if phases else ""
         report(f"{name}: {word}", takeover, "ms", chance=CHANCE_OF_WORST, note=note)
     finally:
-        clear(directory)
+        destroy_lab(directory)
 
 
 def main() -> None:

@@ -259,7 +259,7 @@ class Pacemaker:
         return [node.attrib["name"] for node in online if node.get("pending") == "false"]
 
     def _until_all_online(self) -> None:
-        self._scenario.until("three nodes are online", lambda: len(self._nodes()) == len(NODES), TIMEOUT_S)
+        self._scenario.wait_until("three nodes are online", lambda: len(self._nodes()) == len(NODES), TIMEOUT_S)
 
     def _dummies(self, node: str) -> int:
         """Return how many Dummy resources run on a node. To count their files disturbs Pacemaker less than to ask."""
@@ -267,7 +267,9 @@ class Pacemaker:
         return len(list(Path(f"/proc/{init_process}/root/run").glob("Dummy-*.state")))
 
     def _until_dummies_run(self, count: int, nodes: list[str]) -> None:
-        self._scenario.until("all resources run", lambda: sum(map(self._dummies, nodes)) == count, GROUPS_TIMEOUT_S)
+        self._scenario.wait_until(
+            "all resources run", lambda: sum(map(self._dummies, nodes)) == count, GROUPS_TIMEOUT_S
+        )
 
 
 def write_on_node(count: int) -> None:

@@ -52,7 +52,7 @@ class Patroni(Database):
             )
         # A replica that starts before the primary is ready waits for a whole round of Patroni's loop.
         start(lab, NODES[0], *shell_command(BOOT))
-        scenario.until("Patroni has a primary", lambda: bool(self._members("Leader")), TIMEOUT_S)
+        scenario.wait_until("Patroni has a primary", lambda: bool(self._members("Leader")), TIMEOUT_S)
         for node in NODES[1:]:
             start(lab, node, *shell_command(BOOT))
         self._create_table()
@@ -80,7 +80,7 @@ class Patroni(Database):
             streaming = self._query("SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'")
             return streaming.strip() == "2" and bool(self._members("Sync Standby"))
 
-        self._scenario.until("two replicas follow", is_whole, TIMEOUT_S)
+        self._scenario.wait_until("two replicas follow", is_whole, TIMEOUT_S)
         pause_at_random(self._times["loop_wait"])
 
     def _settings(self, node: str, host: str, etcd: str) -> dict[str, object]:

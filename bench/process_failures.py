@@ -36,7 +36,7 @@ from real_nodes.process_watch import ProcessWatch
 from figures import exit_status, report, sized
 from quorate.core.authority.timings import PROFILES
 from quorate.lab import backends, outages
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import LabError, default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
@@ -110,7 +110,7 @@ class Soak:
     def __init__(self, profile: str, *, two: bool) -> None:
         self.directory = default_directory(LAB)
         if self.directory.exists():
-            clear(self.directory)
+            destroy_lab(self.directory)
         made = Lab.create(LAB, 2 if two else 3, profile, namespaces=True, quorum="directory" if two else "")
         self.scenario = Scenario(made, lambda _: None)
         self.lab = self.scenario.lab
@@ -128,7 +128,7 @@ class Soak:
         try:
             for machine in self.lab.plan.node_machines:
                 if "sentinel" not in backends.processes_by_role(self.lab.backend.processes(machine)):
-                    self.lab.recipe(lambda _: None, PROGRAM).run(machine)
+                    self.lab.bootstrap(lambda _: None, PROGRAM).run(machine)
             status = self.scenario.cli_json("status")
             group = self.scenario.cli_json("group", "show", GROUP)
         except LabError:
@@ -141,7 +141,7 @@ class Soak:
 
     def place(self) -> dict[str, str]:
         """Make sure that owner and coordinator are different nodes. Return the name of the node for each kind."""
-        self.scenario.until("the cluster is whole", self.is_whole, BACK_TIMEOUT_S)
+        self.scenario.wait_until("the cluster is whole", self.is_whole, BACK_TIMEOUT_S)
         names = [machine.name for machine in self.lab.plan.node_machines]
         if len(names) == 2:
             holder = str(self.scenario.cli_json("quorum", "show")["holder"])
@@ -169,17 +169,17 @@ class Soak:
             if any(how == "stop" for _, how in hurt):
                 self.lab.unfreeze(node)
             try:
-                self.scenario.until(f"{node} is back", self.is_whole, BACK_TIMEOUT_S)
+                self.scenario.wait_until(f"{node} is back", self.is_whole, BACK_TIMEOUT_S)
             except LabError as problem:
                 broken.append(str(problem))
             back_s = boot_time_s() - began_s - self.hold_s
             time.sleep(0.3)
-        probes = outages.read(path)
+        probes = outages.read_probes(path)
         # A gap without a failed probe only shows that the machine was busy, unless the gap is long.
-        gaps = [gap for gap in outages.outages(probes) if gap.failed or gap.length_ms > UNFAILED_MS]
+        gaps = [gap for gap in outages.find_outages(probes) if gap.failed or gap.length_ms > UNFAILED_MS]
         outage_ms = max((gap.length_ms for gap in gaps), default=0.0)
         allowed = allowed_ms(kind, hurt, self.bound_ms, self.hang_ms)
-        if both := outages.both_active(probes):
+        if both := outages.find_split_brain(probes):
             broken.append(f"the service answered on two nodes: {both[:2]}")
         if watch.active_on_two_nodes:
             broken.append(f"processes of the group ran on two nodes: {watch.active_on_two_nodes[:2]}")
@@ -237,7 +237,7 @@ def main() -> int:
     finally:
         print(f"\n{HEADING}\n" + "\n".join(row.line() for row in rows), flush=True)
         if not options.keep:
-            clear(directory)
+            destroy_lab(directory)
     broken, size = sum(bool(row.broken) for row in rows), f"{2 if options.two_nodes else 3} nodes"
     print()
     note = f"{len(rows) - broken} passed"

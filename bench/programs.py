@@ -23,7 +23,7 @@ import time
 from pathlib import Path
 
 from figures import exit_status, report, sized
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario
 from quorate.model.resources.properties import PropertyValue
@@ -103,13 +103,13 @@ def main() -> None:
     chosen = parser.parse_args()
     directory = default_directory(LAB)
     if directory.exists():
-        clear(directory)
+        destroy_lab(directory)
     scenario = Scenario(Lab.create(LAB, NODES, chosen.profile, namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
         measure(scenario.lab, chosen.programs)
     finally:
-        clear(directory)
+        destroy_lab(directory)
 
 
 def measure(lab: Lab, programs: int) -> None:

@@ -51,10 +51,10 @@ def faults(cluster: Cluster) -> dict[str, Callable[[], object]]:
         "killed sentinel": lambda: lab.kill(node, ["sentinel"]),
         "killed resource host": lambda: lab.kill(node, ["host"]),
         "stopped sentinel": lambda: lab.freeze(node, "sentinel"),
-        "owner cut off": lambda: lab.cut(node, "others"),
-        "owner cut off from the nodes only": lambda: lab.cut(node, "others", networks=("a", "b")),
-        "silence of all networks": lab.silence,
-        "silence of the cluster networks": lambda: lab.silence(("a", "b")),
+        "owner cut off": lambda: lab.partition(node, "others"),
+        "owner cut off from the nodes only": lambda: lab.partition(node, "others", networks=("a", "b")),
+        "silence of all networks": lab.partition_all,
+        "silence of the cluster networks": lambda: lab.partition_all(("a", "b")),
         "power loss of the other nodes": lambda: power_off(*cluster.others(node)),
         "power loss of all nodes": lambda: power_off(*NODES),
     }
@@ -79,7 +79,7 @@ def compare(cluster: Cluster, name: str, fault: Callable[[], object]) -> None:
             cluster.lab.unfreeze(PREFERRED_NODE)
         cluster.restore()
         time.sleep(RECORDING_S)
-    found = [one.length_ms for one in outages.outages(outages.read(scenario.record_path)) if one.failed]
+    found = [one.length_ms for one in outages.find_outages(outages.read_probes(scenario.record_path)) if one.failed]
     seen_ms = sum(found)
     after_ms, incidents = recorded(cluster)
     name, note = (

@@ -27,7 +27,7 @@ from servers.postgresql_programs import PROGRAMS
 from figures import exit_status, report, report_runs, sized
 from other_clusters import start
 from quorate.lab import backends
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import CLIENT, CLIENT_NETWORK, SHARED_DIRECTORY, SHARED_POINT, default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import PROGRAM, Scenario, prefer_own_programs
@@ -118,7 +118,7 @@ class Database(ABC):
             began_s = boot_time_s()
             act()
             acted_s = boot_time_s()  # `act` can take more than a second to find the primary
-            self._scenario.until("commits are acknowledged again", lambda: self._works_since(acted_s), TIMEOUT_S)
+            self._scenario.wait_until("commits are acknowledged again", lambda: self._works_since(acted_s), TIMEOUT_S)
             time.sleep(1.0)
         return 1000 * database_prober.longest_pause_s(database_prober.read(self._record), began_s)
 
@@ -133,7 +133,7 @@ class Database(ABC):
     def _create_table(self) -> None:
         statement = "CREATE TABLE IF NOT EXISTS written (number bigint PRIMARY KEY); "
         statement += "CREATE TABLE IF NOT EXISTS report AS SELECT 1 AS number; SELECT 'created'"
-        self._scenario.until("the table is created", lambda: "created" in self._query(statement), TIMEOUT_S)
+        self._scenario.wait_until("the table is created", lambda: "created" in self._query(statement), TIMEOUT_S)
 
     def _query(self, statement: str) -> str:
         lab = self._scenario.lab
@@ -160,7 +160,7 @@ class Quorate(Database):
     def __init__(self, profile: str, runs: int) -> None:
         directory = default_directory(LAB)
         if directory.exists():
-            clear(directory)
+            destroy_lab(directory)
         super().__init__(Scenario(Lab.create(LAB, 3, profile, namespaces=True), lambda _: None), profile, runs, ADDRESS)
         self._scenario.bring_up()
         self._scenario.allow_repeated_failures()
@@ -202,7 +202,9 @@ class Quorate(Database):
             )
             self._scenario.cli(1, "resource", "set", "postgres", rules)
             loaded = "SELECT 'loaded' FROM pg_hba_file_rules WHERE user_name = '{nobody}'"
-            self._scenario.until("the primary has the new line", lambda: "loaded" in self._query(loaded), TIMEOUT_S)
+            self._scenario.wait_until(
+                "the primary has the new line", lambda: "loaded" in self._query(loaded), TIMEOUT_S
+            )
             time.sleep(1.0)
             ended = before - set(self._query(sessions).split())
         assert len(before) == database_prober.CLIENTS
@@ -224,9 +226,9 @@ class Quorate(Database):
 
     @override
     def _until_whole(self) -> None:
-        self._scenario.until("three nodes vote", lambda: self._scenario.all_vote(3), TIMEOUT_S)
+        self._scenario.wait_until("three nodes vote", lambda: self._scenario.has_voters_up(3), TIMEOUT_S)
         question = "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'"
-        self._scenario.until("two replicas follow", lambda: self._query(question).strip() == "2", TIMEOUT_S)
+        self._scenario.wait_until("two replicas follow", lambda: self._query(question).strip() == "2", TIMEOUT_S)
         time.sleep(2.0)
 
 
@@ -249,7 +251,7 @@ def main() -> None:
             print("PgBouncer is not installed; install it with `sudo apt-get install pgbouncer`.")
         database.measure(wanted, {"move": MOVE_MS, "crash": CRASH_MS, "power": power_ms, "reader": power_ms, "lost": 0})
     finally:
-        clear(default_directory(LAB))
+        destroy_lab(default_directory(LAB))
 
 
 if __name__ == "__main__":

@@ -19,11 +19,11 @@ from typing import Final
 
 from figures import exit_status, report_runs, sized
 from quorate.lab import backends, failover_phases, outages
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import Scenario, prefer_own_programs
-from quorate.lab.shared_disks import SharedDisks, path
+from quorate.lab.shared_disks import SharedDisks, disk_path
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 
@@ -78,9 +78,9 @@ def set_up(scenario: Scenario, grace_s: int) -> None:
     disks = SharedDisks(scenario.lab, (GROUP,))
     for number in (1, 2):
         disks.attach(number)
-    run(scenario, 1, *shell_command(PREPARE, path(GROUP), DIRECTORY))
+    run(scenario, 1, *shell_command(PREPARE, disk_path(GROUP), DIRECTORY))
     types = {
-        "disk": ("File System", f"device={path(GROUP)}", "mount_point=/run/files"),
+        "disk": ("File System", f"device={disk_path(GROUP)}", "mount_point=/run/files"),
         "share": ("NFS Share", f"folder={DIRECTORY}", "clients=10.77.9.0/24", f"grace_s={grace_s}"),
         "address": ("IP Address", f"address={ADDRESS}", "prefix_length=24"),
     }
@@ -106,22 +106,22 @@ def move(scenario: Scenario, record: Path) -> Move:
     record.unlink(missing_ok=True)
     options = ("--file", f"{DIRECTORY}/written")
     with probing(scenario.lab, f"{ADDRESS}:2049", record, options, "quorate.lab.probes.nfs_prober"):
-        scenario.until("the client writes", lambda: sum(probe.ok for probe in outages.read(record)) > 10)
+        scenario.wait_until("the client writes", lambda: sum(probe.ok for probe in outages.read_probes(record)) > 10)
         began_s = boot_time_s()
         scenario.cli(1, "group", "move", GROUP, "--wait")
-        scenario.until("the client writes again", lambda: written_since(record, began_s) > 10, 240.0)
-    probes = outages.read(record)
-    outage = max(outages.outages(probes, THRESHOLD_MS), key=lambda found: found.length_ms)
+        scenario.wait_until("the client writes again", lambda: written_since(record, began_s) > 10, 240.0)
+    probes = outages.read_probes(record)
+    outage = max(outages.find_outages(probes, THRESHOLD_MS), key=lambda found: found.length_ms)
     assert outage.end_ms is not None
     refused = [probe.sent_ms for probe in probes if probe.result == "grace"]
-    phases = failover_phases.phases(failover_phases.read(scenario.lab.directory, began_s), GROUP, began_s)
+    phases = failover_phases.measure_phases(failover_phases.read_logs(scenario.lab.directory, began_s), GROUP, began_s)
     assert phases is not None
     return Move(outage.length_ms, outage.end_ms - refused[0] if refused else 0.0, phases.stop_ms, phases.start_ms)
 
 
 def written_since(record: Path, since_s: float) -> int:
     """Return how many writes have succeeded since the last failure after this time."""
-    results = [probe.ok for probe in outages.read(record) if probe.sent_ms > since_s * 1000]
+    results = [probe.ok for probe in outages.read_probes(record) if probe.sent_ms > since_s * 1000]
     return results[::-1].index(False) if False in results else 0
 
 
@@ -135,7 +135,7 @@ def main() -> None:
     prefer_own_programs()
     directory = default_directory(LAB)
     if directory.exists():
-        clear(directory)
+        destroy_lab(directory)
     scenario = Scenario(Lab.create(LAB, 2, options.profile, namespaces=True, quorum="directory"), lambda _: None)
     try:
         set_up(scenario, options.grace_s)
@@ -143,7 +143,7 @@ def main() -> None:
         server_ms = float(run(scenario, owner, sys.executable, "-c", SERVER_START))
         moves = [move(scenario, directory / "client.jsonl") for _ in range(options.runs)]
     finally:
-        clear(directory)
+        destroy_lab(directory)
     print(f"start of the server alone: {server_ms:.0f} ms")
     name = f"move of a share, grace_s={options.grace_s} [{options.profile}]"
     report_runs(f"{name}: interruption of a client that opens its file again", [one.interrupted for one in moves], "ms")

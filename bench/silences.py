@@ -21,7 +21,7 @@ import many_groups
 from figures import exit_status, report, sized
 from other_clusters import NODES, TIMEOUT_S, first_answer_ms
 from quorate.files.control_groups import cgroup_directory_of, is_frozen
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario, prefer_own_programs
 from quorate.runtime.clock import boot_time_s
@@ -33,7 +33,7 @@ LONG_LEASE_S, STALL_S = sized((35, 30), (6, 2))
 @contextlib.contextmanager
 def new_cluster(profile: str, *, systemd: bool = False) -> Iterator[Cluster]:
     """Run three nodes, and a web server on one of them."""
-    clear(default_directory(LAB))
+    destroy_lab(default_directory(LAB))
     try:
         scenario = Scenario(Lab.create(LAB, len(NODES), profile, namespaces=True, systemd=systemd), lambda _: None)
         scenario.bring_up()
@@ -41,7 +41,7 @@ def new_cluster(profile: str, *, systemd: bool = False) -> Iterator[Cluster]:
         scenario.create_group()
         yield Cluster(scenario)
     finally:
-        clear(default_directory(LAB))
+        destroy_lab(default_directory(LAB))
 
 
 def silence(cluster: Cluster, length_s: float) -> None:
@@ -68,7 +68,7 @@ def many_programs(cluster: Cluster, count: int) -> None:
     assert own is not None
     assert len(programs) >= count
     group = next(directory for directory in (own, *own.parents) if directory.name == "resources")
-    cluster.lab.silence()
+    cluster.lab.partition_all()
     while not is_frozen(group):
         time.sleep(0.001)
     frozen_ms = 1000 * (boot_time_s() - cluster.lease("node1").lease_until_s)

@@ -25,7 +25,7 @@ from figures import exit_status, report, report_runs, sized
 from other_clusters import TIMEOUT_S, outage_ms
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.lab.backends import processes_by_role
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.cluster_start import wait_for_idle_cpu
 from quorate.lab.plan import MAX_NODES, default_directory
 from quorate.lab.scenario import GROUP, PROGRAM, Scenario, prefer_own_programs
@@ -45,7 +45,7 @@ def until_whole(scenario: Scenario) -> dict[str, Any]:
         has_votes = len(status["store"]["voters_up"]) == min(MAX_VOTERS, max(3, nodes - 1))
         return has_votes and all(node["state"] == "up" for node in status["nodes"])
 
-    scenario.until("all nodes are up", is_whole, TIMEOUT_S)
+    scenario.wait_until("all nodes are up", is_whole, TIMEOUT_S)
     time.sleep(CALMING_S)
     wait_for_idle_cpu()
     return status
@@ -54,7 +54,7 @@ def until_whole(scenario: Scenario) -> dict[str, Any]:
 @contextlib.contextmanager
 def cluster_of(nodes: int, profile: str) -> Iterator[Scenario]:
     """Run a cluster with one group."""
-    clear(default_directory(LAB))
+    destroy_lab(default_directory(LAB))
     try:
         scenario = Scenario(Lab.create(LAB, nodes, profile, namespaces=True), lambda _: None)
         scenario.bring_up()
@@ -66,7 +66,7 @@ def cluster_of(nodes: int, profile: str) -> Iterator[Scenario]:
         until_whole(scenario)
         yield scenario
     finally:
-        clear(default_directory(LAB))
+        destroy_lab(default_directory(LAB))
 
 
 def power_loss(scenario: Scenario, turn: int) -> tuple[float, list[str]]:
@@ -120,7 +120,7 @@ def measure(nodes: int, runs: int | None, seconds: float) -> float:
         if profile != "default":
             until_whole(scenario)
             scenario.cli(1, "cluster", "set", "profile=default")
-            scenario.until("the profile has changed", lambda: has_default_profile(scenario), 2 * TIMEOUT_S)
+            scenario.wait_until("the profile has changed", lambda: has_default_profile(scenario), 2 * TIMEOUT_S)
         until_whole(scenario)
         time.sleep(2 * CALMING_S)
         percent = idle_percent(scenario, f"node{nodes}", seconds)

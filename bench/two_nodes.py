@@ -26,7 +26,7 @@ from simulator.world import World
 from figures import exit_status, report, report_runs, sized
 from quorate.core.authority.timings import PROFILES
 from quorate.lab import outages
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET, Scenario, prefer_own_programs
@@ -45,7 +45,7 @@ def real(profile: str, runs: int) -> tuple[list[float], int]:
     """
     directory = default_directory(LAB)
     if directory.exists():
-        clear(directory)
+        destroy_lab(directory)
     scenario = Scenario(Lab.create(LAB, 2, profile, namespaces=True, quorum="directory"), lambda _: None)
     found: list[float] = []
     both = 0
@@ -64,14 +64,14 @@ def real(profile: str, runs: int) -> tuple[list[float], int]:
                 time.sleep(0.3)
                 scenario.wait_online(scenario.lab.power_off(owner))
                 time.sleep(0.5)
-            probes = outages.read(scenario.record_path)
-            both += len(outages.both_active(probes))
+            probes = outages.read_probes(scenario.record_path)
+            both += len(outages.find_split_brain(probes))
             found.append(max(0.0, outages.longest_ms(probes) - start_ms))
             scenario.lab.power_on(owner, program=PROGRAM)
-            scenario.until("all three vote", lambda: scenario.all_vote(3), 60.0)
+            scenario.wait_until("all three vote", lambda: scenario.has_voters_up(3), 60.0)
             time.sleep(1.5)
     finally:
-        clear(directory)
+        destroy_lab(directory)
     return found, both
 
 

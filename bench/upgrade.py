@@ -25,7 +25,7 @@ from real_nodes.overload import NodeLogs, busy_programs
 from figures import CHANCE_OF_WORST, exit_status, report, sized
 from overload import LeaseWatch, first_in_line
 from quorate.lab import outages
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import TARGET, Scenario, prefer_own_programs
@@ -49,7 +49,7 @@ def main() -> None:
     given = parser.parse_args()
     prefer_own_programs()
     directory = default_directory(LAB)
-    clear(directory)
+    destroy_lab(directory)
     scenario = Scenario(Lab.create(LAB, NODES, given.profile, namespaces=True), lambda _: None)
     times: list[float] = []
     try:
@@ -70,9 +70,9 @@ def main() -> None:
                 node = f"node{(number + number // NODES) % NODES + 1}"
                 scenario.cli(number % NODES + 1, "node", "upgrade", node, "--wait")
                 times.append(time.monotonic() - began_s)
-        stops, probes = logs.stops(), outages.read(scenario.record_path)
+        stops, probes = logs.stops(), outages.read_probes(scenario.record_path)
     finally:
-        clear(directory)
+        destroy_lab(directory)
     before_ms = outages.longest_ms(outages.between(probes, 0.0, upgrades_begin_ms))
     interruption_ms = outages.longest_ms(outages.between(probes, upgrades_begin_ms, math.inf))
     for line in stops:

@@ -8,7 +8,7 @@ import time
 
 from figures import exit_status, report
 from quorate.core.validation.report import build_report
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.node.config.settings import Settings
 from quorate.node.validation.asking import measure_machines
@@ -23,7 +23,7 @@ MACHINES = 3
 def main() -> None:
     """Print how long the validation takes."""
     directory = default_directory(LAB)
-    clear(directory)
+    destroy_lab(directory)
     try:
         lab = Lab.create(LAB, MACHINES, "fast", namespaces=True)
         answer = python_module("quorate", "validate", "--answer")
@@ -34,7 +34,7 @@ def main() -> None:
         found = build_report(asyncio.run(measure_machines(openings, Settings(), print)), "now")
         taken_s = time.perf_counter() - began_s
     finally:
-        clear(directory)
+        destroy_lab(directory)
     assert all(machine.status > 0 for machine in found.machines), "every machine answers"
     assert len(found.machines) == MACHINES
     assert found.paths

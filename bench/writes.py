@@ -27,7 +27,7 @@ from urllib.parse import urlsplit
 from figures import exit_status, report, sized
 from quorate.client import open_cluster
 from quorate.lab import backends
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario, prefer_own_programs
 from quorate.node.config.identity import load_identity, load_saved_cluster
@@ -119,7 +119,7 @@ def main() -> None:
     prefer_own_programs()
     directory = default_directory(LAB)
     if directory.exists():
-        clear(directory)
+        destroy_lab(directory)
     scenario = Scenario(Lab.create(LAB, 3, options.profile, namespaces=True), lambda _: None)
     try:
         scenario.bring_up()
@@ -129,7 +129,7 @@ def main() -> None:
         done = backends.run(lab.backend, lab.machine(1), words, timeout_s=TIMEOUT_S, capture=True)
         assert done.returncode == 0, done.stderr
     finally:
-        clear(directory)
+        destroy_lab(directory)
     change_ms, raw_ms, client_ms, size = json.loads(done.stdout)
     name = f"a change over one connection [{options.profile}]"
     report(f"{name}, median", change_ms, "ms", note=f"{size} bytes")

@@ -23,7 +23,7 @@ def check_one_owner(evidence: Collection[object]) -> None:
 
 def check_probes(record: Path) -> None:
     """Fail for good if the record of a prober shows answers of two nodes at the same time."""
-    check_one_owner(outages.both_active(outages.read(record)) if record.exists() else ())
+    check_one_owner(outages.find_split_brain(outages.read_probes(record)) if record.exists() else ())
 
 
 def check_nothing_lost(missing: Collection[object]) -> None:

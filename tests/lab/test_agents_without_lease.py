@@ -63,7 +63,7 @@ def test_agents_on_every_node_run_again_after_an_outage_of_all_networks(three_ma
     ):
         assert [holders(cluster, one) for one in changes] == [[node] for node in NODES]
         with interface_down(cluster):
-            cluster.lab.silence()
+            cluster.lab.partition_all()
             until("each agent has undone its change", lambda: not any(holders(cluster, one) for one in changes))
         cluster.lab.heal()
         until("each agent runs again", lambda: all(holders(cluster, one) for one in changes))
@@ -87,7 +87,7 @@ def test_failing_stop_holds_only_its_own_group_and_the_status_names_the_reboot(t
     with agent(cluster, node, "heartbeat:symlink", f"link={kept}/link", "target=/etc/hostname"), under_watch(cluster):
         cluster.execute(node, "mount", "--bind", "-o", "ro", kept, kept)
         incarnation = cluster.lease(node).incarnation_hash
-        cluster.lab.silence()
+        cluster.lab.partition_all()
         until("the node gives its incarnation up", lambda: not cluster.lease(node).lease_until_s)
         cluster.lab.heal()
         cluster.until_answering(*cluster.others(node))

@@ -121,7 +121,7 @@ def test_lost_majority_and_stopped_etcd_are_reported_but_a_short_outage_is_not(
                 lab.power_on(node, PROGRAM)
         site.until_complete()
 
-        end_s = lab.silence(("a", "b")) + 10
+        end_s = lab.partition_all(("a", "b")) + 10
         until("the outage has lasted 10 s", lambda: boot_time_s() >= end_s)
         lab.heal()
         site.until_heartbeats(4)
@@ -157,7 +157,7 @@ def test_node_that_boots_alone_and_a_coordinator_lost_at_the_expulsion_limit_are
         site.until_state(other, "down", coordinator)
         lab.power_on(other, PROGRAM)
         site.until_state(other, "up", other)  # `until_complete` would resume failover
-        until("all vote", lambda: site.scenario.all_vote(3), TIMEOUT_S)
+        until("all vote", lambda: site.scenario.has_voters_up(3), TIMEOUT_S)
         assert "failover_suspended" in str(shown(lab, "status")["problems"])
         lab.power_off(coordinator)
         with site.reported("has had no coordinator", "quorate cluster resume-failover"):

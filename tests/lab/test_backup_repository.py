@@ -32,7 +32,7 @@ def create(scenario: Scenario, group: str, *properties: str) -> None:
 
 
 def status_says(scenario: Scenario, words: str) -> None:
-    scenario.until(f"the status says: {words}", lambda: words in str(scenario.cli_json("status")["problems"]), 120)
+    scenario.wait_until(f"the status says: {words}", lambda: words in str(scenario.cli_json("status")["problems"]), 120)
 
 
 @pytest.fixture(scope="module")
@@ -96,10 +96,10 @@ def test_rehearsal_leaves_a_new_tablespace_of_production_alone() -> None:
             ]
 
         create(made, "db", f"data_folder={DATA}")
-        made.until("a backup", lambda: bool(backups()), 120)
+        made.wait_until("a backup", lambda: bool(backups()), 120)
         assert sql(made, "node1", f"CREATE TABLESPACE space LOCATION '{PARENT}/space'") == ""
         create(made, "trial", f"data_folder={PARENT}/trial", "port=5433")
         with pytest.raises(LabError, match=r"lacks\s+the\s+tablespace"):
             made.cli(1, *RESTORE, "trial", "--backup", backups()[0])
-        made.until("the primary backs up the tablespace by itself", lambda: len(backups()) == 2, 180)
+        made.wait_until("the primary backs up the tablespace by itself", lambda: len(backups()) == 2, 180)
         print(run_long(made.lab, *RESTORE, "trial"))

@@ -14,7 +14,7 @@ from real_nodes.made_labs import machine_alone, namespaced
 from quorate.lab.plan import DIRECTORY_ENVIRONMENT
 from quorate.lab.scenario import PROGRAM
 from quorate.lab.type_check.on_machine import run_trial_on
-from quorate.lab.type_check.replicas import ADDRESS, GROUP, Clients, FaultInjector, create_group, let_fail
+from quorate.lab.type_check.replicas import ADDRESS, GROUP, Clients, FaultInjector, create_group, inject_failures
 from quorate.resources import find_manifest
 from quorate.runtime.overriding import override
 
@@ -93,7 +93,7 @@ def test_replicas_that_need_prepared_machines_pass_the_kit(name: str, tmp_path: 
         manifest = find_manifest(name)
         create_group(scenario, manifest, options_of(name, tmp_path))
         with Clients(scenario.lab, case.clients, ADDRESS) as clients:
-            checks = let_fail(trial, clients, 6, print, may_lose=not manifest.keeps_acknowledged_changes)
+            checks = inject_failures(trial, clients, 6, print, may_lose=not manifest.keeps_acknowledged_changes)
     print(*checks, sep="\n")
     assert [check for check in checks if check.fault and not check.advice] == []
     assert len(checks) == 6

@@ -59,13 +59,13 @@ def test_client_of_the_cluster_address_reaches_another_node_after_a_cut(cluster:
         quorate(f"cluster set address={PREVIOUS_ADDRESS} --wait")  # the group has its former id again
         quorate(f"cluster set address={ADDRESS} --wait")
         quorate(f"user certificate ann --role viewer --directory {profile}")
-        cluster.scenario.until("the client is answered", lambda: bool(answered_by()))
+        cluster.scenario.wait_until("the client is answered", lambda: bool(answered_by()))
         owner = answered_by()
         files = f"--cacert {profile}/node-ca.pem --cert {profile}/client.pem --key {profile}/client.key"
         fetched = f"curl --silent {files} https://{ADDRESS}:7400/v1/me"
         assert '"name":"ann"' in ask(fetched), "every program can check the certificate"
-        cluster.lab.cut(owner, "others")
-        cluster.scenario.until("another node responds", lambda: answered_by() not in {owner, ""})
+        cluster.lab.partition(owner, "others")
+        cluster.scenario.wait_until("another node responds", lambda: answered_by() not in {owner, ""})
         assert '"name":"ann"' in ask(fetched)
         assert ADDRESS not in cluster.execute(owner, "ip", "address")
         cluster.lab.heal()
@@ -96,9 +96,13 @@ def test_routed_address_and_probe_port_move_although_the_cloud_fails(cluster: Cl
     quorate("resource set front/cloud start_wait_ms=100 command_line@node3=/bin/true")
     quorate("group start front --wait")
     assert places() == [(True, True), (False, False)]
-    cluster.scenario.until("the error is shown", lambda: "/bin/false exited" in quorate("explain resource front/cloud"))
+    cluster.scenario.wait_until(
+        "the error is shown", lambda: "/bin/false exited" in quorate("explain resource front/cloud")
+    )
     quorate("group move front --to node3 --wait")
     assert places() == [(False, False), (True, True)]
-    cluster.scenario.until("node3 uses its own value", lambda: "inside" not in quorate("explain resource front/cloud"))
+    cluster.scenario.wait_until(
+        "node3 uses its own value", lambda: "inside" not in quorate("explain resource front/cloud")
+    )
     quorate("group stop front --wait")
     quorate("group delete --stop front --yes")

@@ -10,12 +10,12 @@ from promises import check_nothing_lost
 from real_nodes.made_labs import quorate, quorate_output, shown
 from real_nodes.under_watch import Cluster, under_watch, until
 
-from quorate.lab.shared_disks import SharedDisks, path
+from quorate.lab.shared_disks import SharedDisks, disk_path
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 
 TIMEOUT_S = 40.0
-DISK = path("one")
+DISK = disk_path("one")
 
 
 @pytest.fixture(scope="module")

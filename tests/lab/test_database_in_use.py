@@ -18,7 +18,7 @@ from servers.postgresql_programs import programs_of
 from quorate.lab import backends
 from quorate.lab.plan import CLIENT, CLIENT_NETWORK, SHARED_POINT
 from quorate.lab.scenario import Scenario
-from quorate.lab.type_check.replicas import ADDRESS, ClientCommands, Clients, FaultInjector, let_fail
+from quorate.lab.type_check.replicas import ADDRESS, ClientCommands, Clients, FaultInjector, inject_failures
 
 pytestmark = [
     pytest.mark.root,
@@ -94,7 +94,7 @@ def test_database_in_use_loses_no_commit_and_neither_does_its_archive(scenario: 
     backup = run_long(lab, "postgresql", "backup", "db").split()[2]
     use(scenario)
     with Clients(lab, COMMANDS, ADDRESS) as clients:
-        checks = let_fail(trial, clients, len(trial.failures), print)
+        checks = inject_failures(trial, clients, len(trial.failures), print)
     check_nothing_lost([check for check in checks if "changes are missing" in check.fault])
     assert [check for check in checks if check.fault] == [], scenario.cli(1, "status")
     assert "connection slots are reserved" in (lab.directory / "users").read_text()

@@ -86,7 +86,9 @@ def test_backup_is_restored_when_no_node_has_the_data(scenario: Scenario) -> Non
         scenario.lab.kill(node, ["host"])
     scenario.cli(1, "group", "start", "db")
     proposed = "quorate postgresql restore 'db'"
-    scenario.until("a restore is proposed", lambda: proposed in str(scenario.cli_json("explain", "group", "db")), 120)
+    scenario.wait_until(
+        "a restore is proposed", lambda: proposed in str(scenario.cli_json("explain", "group", "db")), 120
+    )
     run_long(scenario.lab, "postgresql", "restore", "db", "--yes", "--timeout", "2min")
     check_rows(scenario, rows)
 

@@ -16,7 +16,7 @@ TIMEOUT_S = 60.0
 @pytest.mark.soak
 def test_group_that_requires_fencing_waits_until_an_operator_confirms_its_node_off() -> None:
     with on_loopback("d-proof", 3) as lab:
-        lab.recipe(lambda _: None, PROGRAM).bring_up()
+        lab.bootstrap(lambda _: None, PROGRAM).bring_up()
         until("all vote", lambda: voters_up(lab) == ["node1", "node2", "node3"], TIMEOUT_S)
         for name, level in (("bold", "lease"), ("careful", "fenced")):
             quorate_output(lab, 1, "group", "create", name, "--preferred", "node3", "--set", f"required_proof={level}")

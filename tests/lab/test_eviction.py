@@ -162,7 +162,7 @@ def test_evicted_lost_node_loses_its_vote_and_keys_and_leaves_when_it_returns(la
     if "node3" not in node_states(lab, 1):
         without_node3(lab)
         join(lab, 3, 1)
-        lab.recipe(lambda _: None, PROGRAM).run(lab.machine(3))
+        lab.bootstrap(lambda _: None, PROGRAM).run(lab.machine(3))
     until_voting(lab, "node1", "node2", "node3")
     forged = sign_as(lab, 3, tmp_path)
     assert opens_database(lab, 1, *forged) == [True, True], "whoever has a node's keys can sign for any node"

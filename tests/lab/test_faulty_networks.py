@@ -92,7 +92,7 @@ def until_healthy(cluster: Cluster) -> None:
 
 def until_all_vote(cluster: Cluster) -> None:
     """Wait until every node has its vote."""
-    until("every node votes", lambda: cluster.scenario.all_vote(len(NODES)), TIMEOUT_S)
+    until("every node votes", lambda: cluster.scenario.has_voters_up(len(NODES)), TIMEOUT_S)
 
 
 def voters_up(cluster: Cluster) -> list[str]:
@@ -118,7 +118,7 @@ def test_service_address_is_announced_again_after_a_cut_network_has_healed(clust
         until_healthy(cluster)
         listener = hear_announcements("net-client", ADDRESS, len(ANNOUNCE_AFTER_S), 18)
         heard = pool.submit(cluster.execute, "client", *listener)
-        cluster.lab.cut(PREFERRED_NODE, "others", networks=("b",))
+        cluster.lab.partition(PREFERRED_NODE, "others", networks=("b",))
         until("the status shows the cut", lambda: bool(problems(cluster)), TIMEOUT_S)
         cluster.lab.heal()
         heard.result()
@@ -243,7 +243,7 @@ def test_no_acknowledged_change_is_lost_when_all_nodes_lose_power(cluster: Clust
         disk = state(cluster, "node3") / "store"
         if older:
             until("the older member is put aside", lambda: bool(list(disk.glob("*.retired-*"))), 2 * TIMEOUT_S)
-        until("every node votes", lambda: cluster.scenario.all_vote(len(NODES)), 2 * TIMEOUT_S)
+        until("every node votes", lambda: cluster.scenario.has_voters_up(len(NODES)), 2 * TIMEOUT_S)
         assert "write 4" in cluster.scenario.cli("node3", "group", "show", GROUP, "--json")
         retired = list(disk.glob("*.retired-*"))
         assert bool(retired) == older, "only an older disk is replaced"
@@ -266,7 +266,7 @@ def test_majority_that_lacks_changes_continues_and_a_copy_of_the_changes_is_kept
         set_back(cluster, "node1", copy)
         for node in ("node1", "node3"):
             cluster.lab.power_on(node, PROGRAM)
-        until("two nodes vote", lambda: cluster.scenario.all_vote(2), 2 * TIMEOUT_S)
+        until("two nodes vote", lambda: cluster.scenario.has_voters_up(2), 2 * TIMEOUT_S)
         cluster.lab.power_on("node2", PROGRAM)
         told = until_told(cluster, "store_member_ahead")
         assert "its disk has changes that the cluster database does not have" in told
@@ -306,7 +306,7 @@ def test_members_never_serve_different_data_after_a_power_cut_with_an_older_disk
         set_back(cluster, "node2", copy)
         for node in ("node2", "node1"):
             cluster.lab.power_on(node, PROGRAM)
-        until("two nodes vote", lambda: cluster.scenario.all_vote(2), 2 * TIMEOUT_S)
+        until("two nodes vote", lambda: cluster.scenario.has_voters_up(2), 2 * TIMEOUT_S)
         cluster.lab.power_on("node3", PROGRAM)
         assert "its disk has changes that the cluster database does not have" in until_told(
             cluster, "store_member_ahead"

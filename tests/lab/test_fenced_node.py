@@ -25,7 +25,7 @@ TIMEOUT_S = 60.0
 def lab() -> Iterator[Lab]:
     """Three nodes with the profile `wide`, which has the longest waits."""
     with on_loopback("d-fencing", 3, "wide") as made:
-        made.recipe(lambda _: None, PROGRAM).bring_up()
+        made.bootstrap(lambda _: None, PROGRAM).bring_up()
         yield made
 
 

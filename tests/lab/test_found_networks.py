@@ -63,7 +63,7 @@ def add_ipv6_network(cluster: Cluster) -> None:
         cluster.execute(node, "ip", "link", "add", "link", "net-b", "name", "six", "type", "macvlan", "mode", "bridge")
         cluster.execute(node, "ip", "addr", "add", f"fd00:66::{number}/64", "dev", "six", "nodad")
         cluster.execute(node, "ip", "link", "set", "six", "up")
-    cluster.scenario.until("it is found", lambda: "network_1" in networks(cluster, "node3"))
+    cluster.scenario.wait_until("it is found", lambda: "network_1" in networks(cluster, "node3"))
 
 
 @pytest.mark.conformance("NW-01")
@@ -73,8 +73,8 @@ def test_new_network_with_only_ipv6_is_found_while_the_cluster_runs(cluster: Clu
         add_ipv6_network(cluster)
         found = networks(cluster, "node2")["network_1"]
         assert (found["prefixes"], found["role"]) == (["fd00:66::/64"], "both")
-        cluster.scenario.until("heard by all", lambda: networks(cluster)["network_1"]["state"] == "up")
-        cluster.scenario.until("it is measured", lambda: measured(cluster, "network_1") == 6)
+        cluster.scenario.wait_until("heard by all", lambda: networks(cluster)["network_1"]["state"] == "up")
+        cluster.scenario.wait_until("it is measured", lambda: measured(cluster, "network_1") == 6)
         no_outage(cluster, began_s)
 
 
@@ -96,7 +96,7 @@ def test_cluster_that_uses_only_an_ipv6_network_runs_and_fails_over(cluster: Clu
         cluster.until_cluster_had_its_chance(*NODES)
         cluster.scenario.cli(PREFERRED_NODE, "network", "set", "a", "--role", "client")
         cluster.scenario.cli(PREFERRED_NODE, "network", "set", "b", "--role", "none")
-        cluster.scenario.until(
+        cluster.scenario.wait_until(
             "the routes moved", lambda: "fd00:66::" in cluster.execute(PREFERRED_NODE, "ip", "route")
         )
         cluster.until_cluster_had_its_chance(*NODES)
@@ -119,11 +119,11 @@ def test_lost_link_is_reported_and_changes_no_node_state(cluster: Cluster) -> No
         before = cluster.states("node1")
         began_s = boot_time_s()
         cluster.execute("node3", "ip", "link", "set", "net-b", "down")
-        cluster.scenario.until("it is seen", lambda: interface(cluster, "b", "node3") == ("failed", False))
+        cluster.scenario.wait_until("it is seen", lambda: interface(cluster, "b", "node3") == ("failed", False))
         assert cluster.states("node1") == before
         no_outage(cluster, began_s)
         cluster.execute("node3", "ip", "link", "set", "net-b", "up")
-        cluster.scenario.until("it is back", lambda: interface(cluster, "b", "node3") == ("up", True))
+        cluster.scenario.wait_until("it is back", lambda: interface(cluster, "b", "node3") == ("up", True))
 
 
 def interface(cluster: Cluster, network: str, node: str) -> tuple[str, bool]:
@@ -147,7 +147,7 @@ def test_owner_that_cannot_send_or_receive_loses_its_group_and_other_nodes_stay_
     """Only packets between nodes are lost. Clients reach the node all the time, and would see two owners."""
     with under_watch(cluster):
         lives = {node: incarnation(cluster, node) for node in cluster.others(PREFERRED_NODE)}
-        began_s = cluster.lab.cut(*ends, one_way=True, networks=["a", "b"])
+        began_s = cluster.lab.partition(*ends, one_way=True, networks=["a", "b"])
         taker = cluster.until_answering(*cluster.others(PREFERRED_NODE))
         cluster.until_cluster_had_its_chance(*cluster.others(PREFERRED_NODE))
         assert cluster.owners_since(began_s) == [taker]

@@ -44,7 +44,7 @@ TRIED = {name: one for name, one in HABITS.items() if isinstance(one, Habits)}
 @pytest.fixture
 def lab(tmp_path: Path) -> Iterator[Lab]:
     with empty_disk(tmp_path / "image") as disk, with_systemd("by-hand", 1) as made:
-        made.recipe(lambda _: None).bring_up()
+        made.bootstrap(lambda _: None).bring_up()
         number = Path(f"/sys/block/{Path(disk).name}/dev").read_text().strip().replace(":", " ")
         prepare(made, made.machine(1), f"[ -e {disk} ] || mknod {disk} b {number}; ln -s {disk} {DISK}")
         yield made

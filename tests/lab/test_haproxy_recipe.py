@@ -55,7 +55,7 @@ def until_whole(lab: Lab, node: int) -> None:
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
     with with_systemd("haproxy", 3) as made:
-        made.recipe(lambda _: None).bring_up()
+        made.bootstrap(lambda _: None).bring_up()
         until("all nodes vote", lambda: len(voters_up(made)) == 3, TIMEOUT_S)
         for node in NODES:  # as after the installation: the unit is enabled, and runs
             output(made, node, f"printf '{FRONT_END.format(node)}' >>{FILE}; cp {FILE} {FILE}.good")
@@ -148,7 +148,7 @@ def test_node_that_was_cut_off_runs_its_copy_again(lab: Lab) -> None:
     """The copy leaves the view while the node still has it, frozen."""
     move = Move(lab)
     for other in move.others:
-        lab.cut(f"node{move.owner}", f"node{other}")
+        lab.partition(f"node{move.owner}", f"node{other}")
     until("another node has the group", lambda: has_taken_over(lab, move), TIMEOUT_S)
     lab.heal()
     move.has_happened()

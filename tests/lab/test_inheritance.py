@@ -36,7 +36,7 @@ def test_only_requests_to_the_outside_use_a_proxy_and_checks_have_no_priority(mo
         client, requests = lab.machine(CLIENT), lab.directory / "proxy"
         backends.start(lab.backend, client, (sys.executable, "-c", PROXY), requests)
         setting = f'proxy = "http://me:word@{CLIENT_NETWORK.address(client.host)}:3128"'
-        dataclasses.replace(lab.recipe(lambda _: None, PROGRAM), settings=(setting,)).bring_up()
+        dataclasses.replace(lab.bootstrap(lambda _: None, PROGRAM), settings=(setting,)).bring_up()
         until(
             "both are up",
             lambda: [one["state"] for one in shown(lab, "node", "list").get("nodes", ())] == 2 * ["up"],

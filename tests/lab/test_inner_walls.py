@@ -34,7 +34,7 @@ SURVIVORS = (1, 2)
 def lab() -> Iterator[Lab]:
     """Three nodes, and a group whose program notes the folder of its node when it starts."""
     with on_loopback("d-walls", 3) as made:
-        made.recipe(lambda _: None, PROGRAM).bring_up()
+        made.bootstrap(lambda _: None, PROGRAM).bring_up()
         program = f"command_line=/bin/sh -c 'echo >> {made.directory.parent}/starts; exec sleep 86400'"
         quorate_output(made, 1, "group", "create", "app")
         words = ("--group", "app", "--type", "generic_application", "--set", program, "--set", f"user={OWN_USER}")
@@ -55,7 +55,7 @@ def services(lab: Lab) -> list[int]:
 def switch(pids: list[int], fault: Fault) -> None:
     file = Path(os.environ[SWITCH])
     file.write_text(fault)
-    backends.send(pids, signal.SIGUSR2)
+    backends.send_signal(pids, signal.SIGUSR2)
     for pid in pids:
         confirmation = file.with_suffix(f".{pid}")
         until("the service has switched", confirmation.exists)

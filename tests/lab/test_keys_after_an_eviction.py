@@ -25,7 +25,7 @@ TIMEOUT_S = 90.0
 def lab() -> Iterator[Lab]:
     """Four nodes: a majority is left when one is evicted and another one is off."""
     with on_loopback("e-keys", 4) as made:
-        made.recipe(lambda _: None, PROGRAM).bring_up()
+        made.bootstrap(lambda _: None, PROGRAM).bring_up()
         yield made
 
 

@@ -18,7 +18,7 @@ from real_nodes.under_watch import until
 
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
-from quorate.lab.cluster_start import Recipe
+from quorate.lab.cluster_start import ClusterBootstrap
 from quorate.lab.plan import Machine
 from quorate.lab.scenario import PROGRAM
 from quorate.runtime.overriding import override
@@ -29,7 +29,7 @@ TIMEOUT_S = 60.0
 
 
 @dataclass(frozen=True, slots=True)
-class Apart(Recipe):
+class Apart(ClusterBootstrap):
     """The last node is in its own subnet, and gives this network a name when it joins."""
 
     @override
@@ -102,11 +102,11 @@ def test_frozen_node_at_another_site_is_declared_down_and_returns(lab: Lab) -> N
     good(lab, 1, "cluster", "set", "cross_site_delay_ms=80", "cross_site_threshold=6")
     good(lab, 1, "node", "set", "node2", "site=north")
     victim = lab.backend.processes(lab.machine(2))
-    backends.send(victim, signal.SIGSTOP)
+    backends.send_signal(victim, signal.SIGSTOP)
     try:
         until("node2 is down", lambda: state(lab, "node2") == "down", TIMEOUT_S)
     finally:
-        backends.send(victim, signal.SIGCONT)
+        backends.send_signal(victim, signal.SIGCONT)
     until("node2 is up again", lambda: state(lab, "node2") == "up", TIMEOUT_S)
 
 

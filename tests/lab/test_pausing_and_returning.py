@@ -39,7 +39,7 @@ def group(lab: Lab, asked: int) -> tuple[str, str]:
 
 def restart(lab: Lab, number: int) -> None:
     quorate_output(lab, number, "node", "stop", f"node{number}", "--wait")
-    lab.recipe(lambda _: None, PROGRAM).run(lab.machine(number))
+    lab.bootstrap(lambda _: None, PROGRAM).run(lab.machine(number))
 
 
 @pytest.mark.conformance("ND-01", "ND-04", "ND-05", "ND-06")
@@ -57,7 +57,9 @@ def test_paused_node_keeps_its_group_and_vote_and_stays_paused_after_a_restart(l
     until("it is back, and paused", lambda: node_states(lab, 1).get("node2") == "paused", TIMEOUT_S)
     until("it votes again", lambda: voters_up(lab) == ["node1", "node2"], TIMEOUT_S)
     assert group(lab, 1) == ("online", "node1"), "nothing comes to node2"
-    onlines = [entry.machine for entry in failover_phases.read(lab.directory, began_s) if entry.event == "group online"]
+    onlines = [
+        entry.machine for entry in failover_phases.read_logs(lab.directory, began_s) if entry.event == "group online"
+    ]
     assert onlines == ["node1"], "alone of two, node1 went on: node2 took its vote along"
     refused = quorate(lab, 1, "group", "move", "app", "--to", "node2")
     assert refused.returncode == 2

@@ -147,9 +147,9 @@ def test_interrupted_run_of_a_job_is_repeated_on_the_next_owner_and_both_runs_ar
         found: list[dict[str, Any]] = json.loads(cli(1, "logs", "--runs", "nightly", "--json"))["runs"]
         return found
 
-    cluster.scenario.until("the job runs", lambda: [run["state"] for run in runs()] == ["running"])
+    cluster.scenario.wait_until("the job runs", lambda: [run["state"] for run in runs()] == ["running"])
     cli(1, "group", "move", "jobs", "--wait")
-    cluster.scenario.until("it runs again", lambda: [run["state"] for run in runs()] == ["running", "interrupted"])
+    cluster.scenario.wait_until("it runs again", lambda: [run["state"] for run in runs()] == ["running", "interrupted"])
     repeated, interrupted = runs()
     assert (repeated["cause"], repeated["due_at"]) == ("repeated", interrupted["due_at"])
     assert repeated["node"] != interrupted["node"]

@@ -40,7 +40,7 @@ from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT, LabError
 from quorate.lab.power_switch import AGENT, AGENT_PROGRAM, power_switch
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import WEB_SERVER, Scenario, is_web_server
-from quorate.lab.shared_disks import SharedDisks, path
+from quorate.lab.shared_disks import SharedDisks, disk_path
 from quorate.lab.type_check.replicas import FaultInjector
 from quorate.model.base import decode, encode
 from quorate.runtime.clock import boot_time_s
@@ -165,7 +165,7 @@ systemctl daemon-reload
 """
 """The logs are in the shared folder, so that the report of a failure has the last lines before each power loss."""
 FILL_DISK = f"""
-mount --mkdir {path("disk")} /srv/disk
+mount --mkdir {disk_path("disk")} /srv/disk
 install -d -o postgres /srv/disk/data
 setpriv --reuid postgres --regid postgres --clear-groups {PROGRAMS}/initdb --no-sync -A trust -D /srv/disk/data
 echo "host all all all trust" >>/srv/disk/data/pg_hba.conf
@@ -262,7 +262,7 @@ class Machines:
 
 def return_last(lab: Lab, node: str) -> None:
     lab.heal()
-    lab.cut(node, "others")
+    lab.partition(node, "others")
 
 
 def draw_fault(choose: random.Random, machines: Machines) -> tuple[str, Callable[[], object]]:
@@ -277,13 +277,13 @@ def draw_fault(choose: random.Random, machines: Machines) -> tuple[str, Callable
         (4, f"the {role} of {node} is killed", partial(lab.kill, node, [role])),
         (2, f"the {role} of {node} is stopped", partial(lab.freeze, node, role)),
         (2, f"{node} freezes", partial(lab.freeze, node)),
-        (2, f"{node} is cut off from the other nodes", partial(lab.cut, node, "others", networks=("a", "b"))),
-        (1, f"{node} is cut off from {other}", partial(lab.cut, node, other)),
-        (1, f"packets from {node} to {other} are lost", partial(lab.cut, node, other, one_way=True)),
-        (1, f"all packets from {node} are lost", partial(lab.cut, node, "others", one_way=True)),
-        (1, f"all packets to {node} are lost", partial(lab.cut, "others", node, one_way=True)),
-        (4, "all networks are silent", lab.silence),
-        (2, "the cluster networks are silent", partial(lab.silence, ("a", "b"))),
+        (2, f"{node} is cut off from the other nodes", partial(lab.partition, node, "others", networks=("a", "b"))),
+        (1, f"{node} is cut off from {other}", partial(lab.partition, node, other)),
+        (1, f"packets from {node} to {other} are lost", partial(lab.partition, node, other, one_way=True)),
+        (1, f"all packets from {node} are lost", partial(lab.partition, node, "others", one_way=True)),
+        (1, f"all packets to {node} are lost", partial(lab.partition, "others", node, one_way=True)),
+        (4, "all networks are silent", lab.partition_all),
+        (2, "the cluster networks are silent", partial(lab.partition_all, ("a", "b"))),
         (2, f"all links return, those of {node} last", partial(return_last, lab, node)),
         (4, f"group {group} moves to {node}", move),
         (2, f"the address of group {group} fails", fail),
@@ -321,7 +321,7 @@ def commands() -> Iterator[str]:
             address = f"ocf:heartbeat:IPaddr2 --set ip={group.address} --set cidr_netmask=24"
         yield f"{create} {name}-address --type {address}"
         if name == "disk":
-            yield f"{create} disk-files --type 'File System' --set device={path('disk')} --set mount_point=/srv/disk"
+            yield f"{create} disk-files --type 'File System' --set device={disk_path('disk')} --set mount_point=/srv/disk"
             needs += " and [disk-files]"
         programs = f"--set program_folder={programs_of(VERSION)}" if name == "replicas" else ""
         if group.service:
@@ -352,13 +352,13 @@ def query(lab: Lab, group: Group, statement: str) -> list[str]:
 
 def check_answers(lab: Lab, group: Group) -> None:
     """Check that two nodes have never answered the clients of a group at the same time."""
-    probes = (replace(probe, node=probe.node.partition("/")[0]) for probe in outages.read(record(lab, group)))
-    check_one_owner([f"{group.name}: {proof}" for proof in outages.both_active(probes)])
+    probes = (replace(probe, node=probe.node.partition("/")[0]) for probe in outages.read_probes(record(lab, group)))
+    check_one_owner([f"{group.name}: {proof}" for proof in outages.find_split_brain(probes)])
 
 
 def check_rows(lab: Lab, group: Group) -> int:
     """Check that the database of a group has every acknowledged row. Return their number."""
-    acknowledged = {probe.node for probe in outages.read(record(lab, group)) if probe.ok}
+    acknowledged = {probe.node for probe in outages.read_probes(record(lab, group)) if probe.ok}
     check_nothing_lost([f"{group.name}: {row}" for row in acknowledged - {*query(lab, group, "TABLE written")}])
     return len(acknowledged)
 

@@ -52,7 +52,7 @@ def check_published_times(cluster: Cluster, began_s: float, is_off_s: float) -> 
 
     The formula adds two commits to the bound. They get the time of a lease: nodes that are slower lose their leases.
     """
-    entries, timings = failover_phases.read(cluster.lab.directory, began_s), cluster.timings
+    entries, timings = failover_phases.read_logs(cluster.lab.directory, began_s), cluster.timings
     decided_s = next(e.at_s for e in entries if e.event == "assignment" and e.fields["group_name"] == GROUP)
     bound_s = cluster.scenario.cli_json("status")["takeover_bound_s"]
     assert bound_s == pytest.approx(timings.takeover_bound_s, abs=0.001)
@@ -93,7 +93,7 @@ def test_the_last_node_goes_on_when_the_others_are_stopped_one_after_the_other(c
             cluster.scenario.cli(node, "node", "stop", node, "--wait")
         cluster.until_answering("node3")
         cluster.until_leases_outlast_a_takeover("node3")
-        assert cluster.scenario.answering() == "node3"
+        assert cluster.scenario.serving_node() == "node3"
         assert cluster.owners_since(began_s).count("node3") == 1, "it never ended there"
 
 
@@ -113,7 +113,7 @@ def test_clients_notice_nothing_while_the_cluster_is_validated(cluster: Cluster)
 @pytest.mark.soak
 def test_validation_waits_for_a_database_member_that_answers_late(cluster: Cluster) -> None:
     def has_asked() -> bool:
-        return any(entry.event == "validation" for entry in failover_phases.read(cluster.lab.directory, began_s))
+        return any(entry.event == "validation" for entry in failover_phases.read_logs(cluster.lab.directory, began_s))
 
     with under_watch(cluster), ThreadPoolExecutor() as pool:
         began_s = cluster.lab.freeze(PREFERRED_NODE, "etcd")
@@ -202,7 +202,7 @@ def test_group_ends_and_fails_over_when_sentinel_service_and_host_are_killed(clu
 @pytest.mark.shows("promise 1")
 def test_isolated_owner_stops_its_group_before_another_node_starts_it(cluster: Cluster) -> None:
     with under_watch(cluster):
-        began_s = cluster.lab.cut(PREFERRED_NODE, "others")
+        began_s = cluster.lab.partition(PREFERRED_NODE, "others")
         taker = cluster.until_answering(*cluster.others(PREFERRED_NODE))
         assert not cluster.is_active_on(PREFERRED_NODE)
         assert cluster.owners_since(began_s) == [taker]
@@ -225,7 +225,7 @@ def test_owner_that_only_clients_can_reach_stops_its_group_before_failover(clust
         if owner != PREFERRED_NODE:
             cluster.scenario.cli(PREFERRED_NODE, "group", "move", GROUP, "--to", owner, "--wait")
         cluster.until_answering(owner)
-        cluster.lab.cut(owner, "others", networks=["a", "b"])
+        cluster.lab.partition(owner, "others", networks=["a", "b"])
         taker = cluster.until_answering(*cluster.others(owner))
         assert not cluster.is_active_on(owner)
         assert cluster.states(taker)[owner] == "down"
@@ -248,14 +248,14 @@ def test_loss_of_one_network_changes_no_node_state_and_no_client_notices_it(clus
         before = cluster.states("node1")
         began_s = boot_time_s()
         for node in ("node1", "node2"):
-            cluster.lab.cut(node, "others", networks=["a"])
+            cluster.lab.partition(node, "others", networks=["a"])
         cluster.until_cluster_had_its_chance(*NODES)
         assert cluster.states("node1") == before
         assert cluster.states("node3") == before
-        cluster.scenario.until(
+        cluster.scenario.wait_until(
             "it is seen down", lambda: networks(cluster, "node1") == {"a": "down", "b": "up", **CLIENT}
         )
-        cluster.scenario.until("by all", lambda: networks(cluster, "node3") == networks(cluster, "node1"))
+        cluster.scenario.wait_until("by all", lambda: networks(cluster, "node3") == networks(cluster, "node1"))
         cluster.assert_no_interruption(began_s)
         assert cluster.owners_since(began_s) == []
 
@@ -269,7 +269,7 @@ def test_frozen_owner_ends_its_old_group_processes_when_it_runs_again(cluster: C
         frozen = set(group_processes(cluster.lab, machine))
         assert frozen, "it froze in the middle of its work"
         cluster.lab.unfreeze(PREFERRED_NODE)
-        cluster.scenario.until(
+        cluster.scenario.wait_until(
             "what was frozen ends", lambda: frozen.isdisjoint(cluster.lab.backend.processes(machine))
         )
         cluster.until_state(PREFERRED_NODE, "up", taker)

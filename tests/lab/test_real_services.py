@@ -46,7 +46,7 @@ esac
 def lab() -> Iterator[Lab]:
     """Three nodes with systemd, which form a cluster."""
     with with_systemd("services", 3) as made:
-        made.recipe(lambda _: None).bring_up()
+        made.bootstrap(lambda _: None).bring_up()
         Scenario(made, print).allow_repeated_failures()  # the same nodes fail many times within minutes
         yield made
 
@@ -140,7 +140,7 @@ def test_one_time_unit_requires_a_proof_and_is_stopped_when_the_lease_ends(lab: 
     install(lab, {"tunnel.service": unit})
     with group(lab, "tunnel --type systemd:tunnel"):
         assert "because it stays active without a process" in problems(lab)["unit_requires_proof"]
-        lab.cut(3, "others")
+        lab.partition(3, "others")
         until(
             "the unit has stopped on the node that is cut off",
             lambda: where(lab, "test -e /run/tunnel") == [],
@@ -230,7 +230,7 @@ def test_neither_su_in_a_script_nor_a_later_settings_file_lets_a_unit_outlive_th
         shell(lab, 1, "systemctl start legacy")
         check_only_on(lab, 3, "systemctl is-active legacy")
         until("the program runs", lambda: where(lab, "pgrep -xf 'sleep 86425'") == [3], TIMEOUT_S)
-        lab.cut(3, "others")
+        lab.partition(3, "others")
         until("another node runs it", lambda: bool(where(lab, "pgrep -xf 'sleep 86425'", (1, 2))), TIMEOUT_S)
         check_one_owner([pid for pid in processes(lab, b"sleep\x0086425") if can_run(pid)])
         lab.heal()
@@ -271,7 +271,7 @@ def test_unit_agent_script_and_job_keep_their_processes_during_a_silence(lab: La
 def test_unit_with_a_watchdog_of_systemd_is_killed_during_a_silence_and_starts_again(lab: Lab) -> None:
     install(lab, {"watched.service": "[Service]\nExecStart=sleep 86428\nWatchdogSec=600\n"})
     with group(lab, "watched --type systemd:watched"):
-        lab.silence()
+        lab.partition_all()
         until("the unit is killed", lambda: not processes(lab, b"sleep\x0086428"), TIMEOUT_S)
         lab.heal()
         until("the unit runs again", lambda: len(where(lab, "systemctl is-active watched")) == 1, TIMEOUT_S)

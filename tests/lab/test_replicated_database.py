@@ -22,7 +22,7 @@ from servers.postgresql_programs import PROGRAMS
 from quorate.lab import backends
 from quorate.lab.plan import LabError
 from quorate.lab.scenario import Scenario, group_processes
-from quorate.lab.type_check.replicas import ClientCommands, Clients, FaultInjector, let_fail
+from quorate.lab.type_check.replicas import ClientCommands, Clients, FaultInjector, inject_failures
 from quorate.model.base import decode, encode, replace
 from quorate.resource_host.lifecycle.state_machine import STEADY_S
 from quorate.schema.objects import ReplicationView
@@ -70,7 +70,7 @@ def test_no_acknowledged_commit_is_lost_when_the_primary_moves_or_loses_power(sc
         with pytest.raises(LabError, match=message):
             Clients(scenario.lab, wrong, ADDRESS).try_commands()
     with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
-        checks = let_fail(trial, clients, 2, print)
+        checks = inject_failures(trial, clients, 2, print)
         trial.wait_for_replicas()
         scenario.cli(1, "group", "start", "readers", "--wait")
         words = ("sh", "-c", f'ADDRESS={READERS}; {PSQL} "SELECT pg_is_in_recovery(), count(*) > 0 FROM written"')
@@ -92,7 +92,7 @@ def test_new_primary_goes_on_alone_if_no_replica_can_follow_it(scenario: Scenari
     filter_packets(f"table ip test {{ chain input {{ type filter hook input priority 0; {rule}; }}; }}")
     try:
         scenario.cli(1, "group", "move", "db", "--to", target)
-        scenario.until(f"{target} is the primary", lambda: primary_of(scenario) == target, 50.0)
+        scenario.wait_until(f"{target} is the primary", lambda: primary_of(scenario) == target, 50.0)
     finally:
         filter_packets("delete table ip test")
     trial.wait_for_replicas()
@@ -135,7 +135,7 @@ def test_primary_stays_on_its_node_although_five_queries_are_killed(scenario: Sc
     kill = f"SELECT pg_sleep({STEADY_S + 1}); COPY (SELECT) TO PROGRAM 'kill -9 \\$PPID'"
     for _ in range(5):
         assert "connection to server was lost" in answer_of(scenario, previous, kill)
-        scenario.until(
+        scenario.wait_until(
             "it is primary again", lambda: answer_of(scenario, previous, "SELECT pg_is_in_recovery()") == "f\n"
         )
     assert "was terminated by signal 9" in scenario.cli(1, "resource", "show", "postgres")
@@ -149,14 +149,14 @@ def test_client_with_a_list_of_hosts_passes_a_frozen_primary(scenario: Scenario)
     previous = lab.machine(str(primary_of(scenario)))
     (server,) = group_processes(lab, previous, lambda line: line.partition(b"\0")[0].endswith(b"/bin/postgres"))
     others = [machine for machine in lab.plan.node_machines if machine != previous]
-    lab.cut(previous.name, "others", networks=("a", "b"))
+    lab.partition(previous.name, "others", networks=("a", "b"))
     try:
-        scenario.until("the former primary is frozen", lambda: not can_run(server))
+        scenario.wait_until("the former primary is frozen", lambda: not can_run(server))
         hosts = ",".join(f"10.77.9.{machine.number}" for machine in (previous, *others))
         source = f"host={hosts} user=postgres connect_timeout=2 target_session_attrs=read-write"
         ask = f"psql '{source}' -XAtqc 'SELECT 1' 2>&1 || true"
         assert "timeout expired" in shell_on(scenario, "client", ask.replace(hosts, hosts.partition(",")[0]))
-        scenario.until("the new primary answers", lambda: shell_on(scenario, "client", ask) == "1\n", 60.0)
+        scenario.wait_until("the new primary answers", lambda: shell_on(scenario, "client", ask) == "1\n", 60.0)
     finally:
         lab.heal()
     trial.wait_for_replicas()
@@ -174,7 +174,7 @@ def test_group_leaves_an_owner_whose_data_were_replaced_by_an_older_copy(scenari
     scenario.cli(1, "group", "stop", "db", "--wait")
     shell_on(scenario, previous, f"mv {DISK}/data {DISK}/new && mv {DISK}/old {DISK}/data")
     scenario.cli(1, "group", "start", "db")
-    scenario.until("the database is online", lambda: primary_of(scenario) is not None, 50.0)
+    scenario.wait_until("the database is online", lambda: primary_of(scenario) is not None, 50.0)
     assert answer_of(scenario, primary_of(scenario), "TABLE later") == "arrived\n"
     trial.wait_for_replicas()
 
@@ -188,7 +188,7 @@ def test_primary_runs_on_during_an_upgrade_of_its_node_and_can_move_afterwards(s
     scenario.cli(1, "node", "upgrade", previous, "--wait")
     scenario.cli(1, "resource", "set", "postgres", "--standbys", "1")  # the primary must still get its orders
     counted = "SELECT count(*) FROM pg_stat_replication WHERE sync_priority > 0"
-    scenario.until("one replica counts", lambda: answer_of(scenario, previous, counted) == "1\n")
+    scenario.wait_until("one replica counts", lambda: answer_of(scenario, previous, counted) == "1\n")
     assert answer_of(scenario, previous, question) == began
     scenario.cli(1, "resource", "set", "postgres", "--standbys", "2")
     trial.wait_for_replicas()
@@ -209,7 +209,7 @@ def test_replicas_get_a_new_authority_with_the_keys_of_the_cluster(scenario: Sce
 
     with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
         scenario.cli(1, "cluster", "replace-keys", "--wait")
-        scenario.until("both replicas have new certificates", has_new_certificates)
+        scenario.wait_until("both replicas have new certificates", has_new_certificates)
         assert clients.can_write()
         check_nothing_lost(clients.lost())
 
@@ -222,9 +222,9 @@ def test_replica_that_was_promoted_by_hand_follows_again(scenario: Scenario) -> 
     began = answer_of(scenario, node, "SELECT pg_postmaster_start_time()").strip()
     assert answer_of(scenario, node, "SELECT pg_promote(false)") == "t\n"
     is_new = f"SELECT pg_is_in_recovery() AND pg_postmaster_start_time() > '{began}'"
-    scenario.until("the promoted server is replaced", lambda: answer_of(scenario, node, is_new) == "t\n", 50.0)
+    scenario.wait_until("the promoted server is replaced", lambda: answer_of(scenario, node, is_new) == "t\n", 50.0)
     assert answer_of(scenario, primary_of(scenario), "CREATE TABLE afterwards AS SELECT 1") == ""
-    scenario.until(f"{node} follows", lambda: answer_of(scenario, node, "TABLE afterwards") == "1\n", 50.0)
+    scenario.wait_until(f"{node} follows", lambda: answer_of(scenario, node, "TABLE afterwards") == "1\n", 50.0)
     trial.wait_for_replicas()
 
 
@@ -245,14 +245,14 @@ def test_commit_in_strict_mode_never_has_only_one_copy(scenario: Scenario) -> No
 
     def waits_for(setting: str) -> None:
         question = "SHOW synchronous_standby_names"
-        scenario.until(f"commits wait for {setting}", lambda: setting in answer_of(scenario, primary, question))
+        scenario.wait_until(f"commits wait for {setting}", lambda: setting in answer_of(scenario, primary, question))
 
     trial.wait_for_replicas()
     primary = primary_of(scenario)
     change("synchronous_standbys=2", "required_standbys=1")
     waits_for("ANY 2")
     with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
-        assert [check.fault for check in let_fail(trial, clients, 2, print)] == ["", ""]
+        assert [check.fault for check in inject_failures(trial, clients, 2, print)] == ["", ""]
         trial.wait_for_replicas()
         primary = primary_of(scenario)
         member, reader = (node for node in ("node1", "node2", "node3") if node != primary)
@@ -264,14 +264,14 @@ def test_commit_in_strict_mode_never_has_only_one_copy(scenario: Scenario) -> No
         rule = "chain output { type filter hook output priority 0; tcp dport 5432 reject with tcp reset; }"
         shell_on(scenario, member, f"nft 'table ip test {{ {rule}; }}'")
         try:
-            scenario.until("the status says so", lambda: "required_standbys=0" in str(scenario.cli_json("status")))
+            scenario.wait_until("the status says so", lambda: "required_standbys=0" in str(scenario.cli_json("status")))
             write = f'ADDRESS=127.0.0.1; timeout --signal KILL 7 {PSQL} "CREATE TABLE waited ()"; echo $?'
             assert shell_on(scenario, primary, write) == "137\n", "the other replica does not count"
             assert answer_of(scenario, primary, "SELECT count(*) > 0 FROM written") == "t\n"
             shell_on(scenario, member, f"rm -r {DISK}/data")  # it gets no copy while the primary relies on it
         finally:
             shell_on(scenario, member, "nft delete table ip test")
-        scenario.until("commits go on", lambda: answer_of(scenario, member, "TABLE waited") == "", 90)
+        scenario.wait_until("commits go on", lambda: answer_of(scenario, member, "TABLE waited") == "", 90)
         assert clients.can_write()
         check_nothing_lost(clients.lost())
     change("required_standbys=0", "never_primary_nodes=")
@@ -307,7 +307,7 @@ def test_settings_change_and_all_replicas_restart_while_clients_write(scenario: 
         scenario.cli(1, "resource", "set", "postgres", "settings=work_mem=16mb")
     with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
         scenario.cli(1, "resource", "set", "postgres", "settings=work_mem=7MB,max_connections=50")
-        scenario.until("a restart is pending", lambda: pending_of(scenario) == [["max_connections"]] * 3)
+        scenario.wait_until("a restart is pending", lambda: pending_of(scenario) == [["max_connections"]] * 3)
         assert answer_of(scenario, primary_of(scenario), "SHOW work_mem") == "7MB\n"
         scenario.cli(1, "replica", "restart", "db")
         trial.wait_for_replicas()
@@ -349,7 +349,7 @@ def test_tablespace_works_on_all_replicas_and_in_a_new_copy(scenario: Scenario) 
     shell_on(scenario, first, f"install -d -o postgres {DISK}/disk")
     assert answer_of(scenario, primary, f"CREATE TABLESPACE space LOCATION '{directory}'") == ""
     assert answer_of(scenario, primary, "CREATE TABLE placed TABLESPACE space AS SELECT 1") == ""
-    scenario.until(
+    scenario.wait_until(
         "the status names the folder", lambda: "needs an empty directory" in str(scenario.cli_json("status")), 60
     )
     shell_on(scenario, second, f"install -d -o postgres {directory}")
@@ -389,7 +389,7 @@ def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone
         with Clients(scenario.lab, COMMANDS, ADDRESS) as clients:
             trial.wait_for_replicas()
             shell("node1", f"cat /dev/zero > {DISK}/other")
-            scenario.until("the group leaves the full disk", lambda: owner() not in {"", "node1"}, 60)
+            scenario.wait_until("the group leaves the full disk", lambda: owner() not in {"", "node1"}, 60)
             assert clients.can_write()
             check_nothing_lost(clients.lost())
             shell("node1", f"rm {DISK}/other")
@@ -399,7 +399,7 @@ def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone
             scenario.cli(1, "group", "stop", "db", "--wait")
             shell(previous, f"rm -r {DISK}/data")
             scenario.cli(1, "group", "start", "db")
-            scenario.until("the group leaves the node without data", lambda: owner() not in {"", previous}, 60)
+            scenario.wait_until("the group leaves the node without data", lambda: owner() not in {"", previous}, 60)
             assert clients.can_write()
             check_nothing_lost(clients.lost())
             trial.wait_for_replicas()
@@ -411,7 +411,9 @@ def test_group_goes_on_when_the_disk_of_the_primary_is_full_or_its_data_are_gone
             scenario.lab.kill(node, ["host"])  # a standby would not notice it at once
         scenario.cli(1, "group", "start", "db")
         proposed = "quorate resource delete 'postgres'"
-        scenario.until("a way is proposed", lambda: proposed in str(scenario.cli_json("explain", "group", "db")), 60)
+        scenario.wait_until(
+            "a way is proposed", lambda: proposed in str(scenario.cli_json("explain", "group", "db")), 60
+        )
         scenario.cli(1, "group", "stop", "db", "--wait")
         scenario.cli(1, "resource", "delete", "postgres")
         scenario.cli(1, *create)
@@ -436,7 +438,9 @@ def test_group_leaves_a_disk_that_hangs(tmp_path: Path) -> None:
             assert clients.can_write()
             shell_on(scenario, 1, f"fsfreeze --freeze {DISK}")
             try:
-                scenario.until("the group leaves the disk", lambda: primary_of(scenario) not in {None, "node1"}, 120)
+                scenario.wait_until(
+                    "the group leaves the disk", lambda: primary_of(scenario) not in {None, "node1"}, 120
+                )
                 assert clients.can_write()
             finally:
                 shell_on(scenario, 1, f"fsfreeze --unfreeze {DISK}")

@@ -28,7 +28,7 @@ def roles(cluster: Cluster) -> dict[str, str]:
 
 def wait_for(cluster: Cluster, *expected: str) -> None:
     """Wait until the group is online, and its replicas have these roles."""
-    cluster.scenario.until("all follow", lambda: sorted(roles(cluster).values()) == sorted(expected), 120.0)
+    cluster.scenario.wait_until("all follow", lambda: sorted(roles(cluster).values()) == sorted(expected), 120.0)
 
 
 def test_replicas_of_the_agent_take_over_and_return(three_machines: Cluster) -> None:

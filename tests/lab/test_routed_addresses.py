@@ -135,7 +135,7 @@ def test_late_request_of_the_previous_owner_is_corrected_and_errors_of_aws_stop_
     cloud("2/hold")
     cluster.quorate("group move web --to node2")
     until("the request of node2 is on its way", lambda: bool(cloud().get("is_holding")), 90)
-    cluster.lab.cut("node2", "others")
+    cluster.lab.partition("node2", "others")
     cluster.until_answered_by(place, "node1")
     until("node1 is online", lambda: cluster.read_json("node3", "group", "show", "web")["state"] == "online", 90)
     cloud("release")
@@ -164,7 +164,7 @@ def test_load_balancer_follows_the_probe_port_which_closes_with_the_lease(cluste
     cluster.until_answered_by("127.0.0.1:8000", "node1")
     cluster.quorate("group move web --to node2 --wait")
     cluster.until_answered_by("127.0.0.1:8000", "node2")
-    cluster.lab.cut("node2", "others", networks=("a", "b"))
+    cluster.lab.partition("node2", "others", networks=("a", "b"))
     cluster.until_answered_by("127.0.0.1:8000", "node1")
     check_one_owner([node for node in NODES[1:] if ":61000" in cluster.execute(node, "ss", "-Hltn")])
 
@@ -178,7 +178,7 @@ def test_router_follows_the_address_after_a_move_a_cut_and_a_power_loss(cluster:
     cluster.quorate("group move web --to node2 --wait")
     cluster.until_routed_to(address, "node2")
     assert "node2" in cluster.fetch(f"{address}:8001")
-    began_s = cluster.lab.cut("node2", "others", networks=("a", "b"))  # its session with the router stays
+    began_s = cluster.lab.partition("node2", "others", networks=("a", "b"))  # its session with the router stays
     cluster.until_routed_to(address, "node1")
     print(f"after a cut: {boot_time_s() - began_s:.1f} s")
     cluster.lab.heal()
@@ -210,7 +210,7 @@ def test_anycast_address_is_on_every_node_whose_service_runs(cluster: Routed) ->
     assert "node" in cluster.fetch(f"{address}:8001")
     cluster.execute("node1", "fuser", "--kill", "8001/tcp")
     cluster.until_routed_to(address, "node2", "node3")
-    cluster.lab.cut("node2", "others", networks=("a", "b"))
+    cluster.lab.partition("node2", "others", networks=("a", "b"))
     cluster.until_routed_to(address, "node3")
     assert "node3" in cluster.fetch(f"{address}:8001")
     assert cluster.holders(address, *NODES) == ["node3"]

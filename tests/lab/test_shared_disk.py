@@ -13,12 +13,12 @@ from real_nodes.made_labs import namespaced, node_states, quorate_output, shown
 from real_nodes.under_watch import until
 
 from quorate.lab import backends
-from quorate.lab.outages import read
+from quorate.lab.outages import read_probes
 from quorate.lab.plan import SHARED_POINT
 from quorate.lab.power_switch import AGENT, AGENT_PROGRAM, power_switch
-from quorate.lab.probes.nfs_prober import LINE
+from quorate.lab.probes.nfs_prober import LINE_FORMAT
 from quorate.lab.probes.probing import probing
-from quorate.lab.shared_disks import SharedDisks, path
+from quorate.lab.shared_disks import SharedDisks, disk_path
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.needs("nfs")]
 
@@ -52,7 +52,7 @@ def disk() -> Iterator[SharedDisks]:
             made.attach(number)
         owners = ("--possible-owner", "node1", "--possible-owner", "node2")
         quorate_output(lab, 1, "group", "create", "files", "--preferred", "node1")
-        settings = ("--set", f"device={path(DISK)}", "--set", f"mount_point={POINT}")
+        settings = ("--set", f"device={disk_path(DISK)}", "--set", f"mount_point={POINT}")
         quorate_output(
             lab, 1, "resource", "create", "data", "--group", "files", "--type", "File System", *settings, *owners
         )
@@ -93,14 +93,14 @@ def test_group_waits_for_a_proof_and_then_has_all_data_after_a_power_loss(disk: 
     until("the program writes", (disk.lab.directory / "shared/confirmed").exists, TIMEOUT_S)
     record = disk.lab.directory / "client.jsonl"
     with probing(disk.lab, f"{ADDRESS}:2049", record, ("--file", f"{SHARE}/log"), "quorate.lab.probes.nfs_prober"):
-        until("the client of the share writes", lambda: sum(probe.ok for probe in read(record)) > 10, TIMEOUT_S)
+        until("the client of the share writes", lambda: sum(probe.ok for probe in read_probes(record)) > 10, TIMEOUT_S)
         disk.power_off(1)
     until("node1 is down", lambda: node_states(disk.lab, 2).get("node1") == "down", TIMEOUT_S)
     assert owner(disk, 2) == ""
     quorate_output(disk.lab, 2, "node", "confirm-off", "node1", "--yes")
     until("node2 has the group", lambda: owner(disk, 2) == "node2", TIMEOUT_S)
     check_that_nothing_is_lost(disk, 2)
-    confirmed = "".join(LINE.format(number) for number in range(sum(probe.ok for probe in read(record))))
+    confirmed = "".join(LINE_FORMAT.format(number) for number in range(sum(probe.ok for probe in read_probes(record))))
     stored = run(disk, 2, "cat", f"{SHARE}/log")
     check_nothing_lost(set(confirmed.splitlines()) - set(stored.splitlines()))
     assert stored.startswith(confirmed)
@@ -117,13 +117,13 @@ def test_node_without_networks_writes_nothing_after_the_takeover(disk: SharedDis
     disk.lab.power_on(1)
     until("node1 is up", lambda: shown(disk.lab, "node", "show", "node1", on=3).get("state") == "up", TIMEOUT_S)
     disk.attach(1)
-    disk.lab.cut(2, "others")
+    disk.lab.partition(2, "others")
     until("node2 is down", lambda: node_states(disk.lab, 3).get("node2") == "down", TIMEOUT_S)
     quorate_output(disk.lab, 3, "node", "confirm-off", "node2", "--yes")
     until("node1 has the group", lambda: owner(disk, 3) == "node1", TIMEOUT_S)
     before = sectors_written(disk, "node2")
     check_that_nothing_is_lost(disk, 1)
-    run(disk, 2, "blockdev", "--flushbufs", path(DISK))  # the kernel writes now what it would write later
+    run(disk, 2, "blockdev", "--flushbufs", disk_path(DISK))  # the kernel writes now what it would write later
     assert sectors_written(disk, "node2") == before
 
 

@@ -52,7 +52,7 @@ def test_silence_of_all_networks_restarts_only_the_group_that_forbids_a_suspensi
         kept, strict, known = server(cluster), processes(cluster, PREFERRED_NODE, "86390"), incidents(cluster)
         incarnations = {node: cluster.lease(node).incarnation_hash for node in NODES}
         assert send("before")() == "before"
-        cluster.lab.silence(["a", "b"])
+        cluster.lab.partition_all(["a", "b"])
         until_suspended(cluster, *NODES)
         answer = send("during")  # the clients still reach the machine
         assert not can_run(kept)
@@ -80,7 +80,7 @@ def test_silence_of_all_networks_restarts_only_the_group_that_forbids_a_suspensi
 def test_node_kills_a_frozen_group_at_its_limit_and_everything_that_somebody_thaws(cluster: Cluster) -> None:
     with program_group(cluster, "brief", PREFERRED_NODE, "/bin/sleep 86391", "suspend_limit_s=2"), under_watch(cluster):
         kept = server(cluster)
-        cluster.lab.silence()
+        cluster.lab.partition_all()
         until("brief is killed", lambda: not processes(cluster, PREFERRED_NODE, "86391"))
         assert server(cluster) == kept
         hosts = cgroup_directory_of(kept)
@@ -94,7 +94,7 @@ def test_node_kills_a_frozen_group_at_its_limit_and_everything_that_somebody_tha
 def test_cluster_recovers_if_a_process_of_a_suspended_node_is_killed(cluster: Cluster, role: str) -> None:
     with under_watch(cluster):
         kept = server(cluster)
-        cluster.lab.silence()
+        cluster.lab.partition_all()
         until_suspended(cluster, PREFERRED_NODE)
         cluster.lab.kill(PREFERRED_NODE, [role])
         if role != "service":
@@ -114,7 +114,7 @@ def with_setting(cluster: Cluster, name: str, value: str, previous: str) -> Iter
             yield
         finally:
             cluster.restore()
-            recipe = cluster.lab.recipe(lambda _: None, PROGRAM)  # the restart of a member can cause an election
+            recipe = cluster.lab.bootstrap(lambda _: None, PROGRAM)  # the restart of a member can cause an election
             recipe.run_with_retries(cluster.lab.machine(1), "cluster", "set", f"{name}={previous}")
         until("the leases are short again", lambda: max(left_s(cluster)) <= cluster.timings.lease_s, 120.0)
         assert (server(cluster), cluster.owners_since(began_s)) == (kept, [])
@@ -168,7 +168,7 @@ def test_routes_leave_a_dead_network_long_before_the_suspicion_time_of_a_long_le
     with with_setting(cluster, "lease_ms", "60000", ""):  # S is 120 heartbeats
         until("the leases are long", lambda: min(left_s(cluster)) > 59)
         until("all nodes have chosen the same network", lambda: used() == {"a"})
-        cluster.lab.silence(["a"])
+        cluster.lab.partition_all(["a"])
         rule = 'iifname "net-b" udp dport 7401 counter'
         cluster.execute(
             "node1", "nft", f"table inet count {{ chain in {{ type filter hook input priority 0; {rule}; }}; }}"

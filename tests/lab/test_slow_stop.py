@@ -11,7 +11,7 @@ from real_nodes.made_labs import on_loopback, quorate_output, shown, voters_up
 from real_nodes.under_watch import until
 
 from quorate.lab.cluster import Lab
-from quorate.lab.cluster_start import Recipe
+from quorate.lab.cluster_start import ClusterBootstrap
 from quorate.lab.plan import Machine
 from quorate.lab.scenario import PROGRAM
 from quorate.node.config.paths import ROOT_ENVIRONMENT, FilePaths
@@ -24,12 +24,12 @@ SHUTDOWN_TIMEOUT_S = 4
 
 
 @dataclass(frozen=True, slots=True)
-class Impatient(Recipe):
+class Impatient(ClusterBootstrap):
     """Nodes with a short shutdown limit."""
 
     @override
     def _write_settings(self, machine: Machine) -> None:
-        Recipe._write_settings(self, machine)
+        ClusterBootstrap._write_settings(self, machine)
         settings = FilePaths(Path(self.backend.environment(machine)[ROOT_ENVIRONMENT])).settings
         settings.write_text(f"{settings.read_text()}shutdown_limit_s = {SHUTDOWN_TIMEOUT_S}\n")
 

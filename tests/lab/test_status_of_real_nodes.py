@@ -174,7 +174,7 @@ def test_suspended_quarantine_ends_with_the_proposed_command(cluster: Cluster) -
         with contextlib.ExitStack() as firewall:
             firewall.enter_context(dropping(cluster, ("node3",), *HEARTBEATS))
             cluster.run_node("node3")
-            until("its vote counts", lambda: cluster.scenario.all_vote(3), TIMEOUT_S)
+            until("its vote counts", lambda: cluster.scenario.has_voters_up(3), TIMEOUT_S)
             lose(cluster, "node2")
             solve(cluster, "quarantine_suspended", firewall.close)
     finally:
@@ -356,7 +356,7 @@ def test_waiting_eviction_continues_after_each_proposed_step(cluster: Cluster) -
     solve(cluster, "eviction_waits_for_group")
     fault(cluster).unlink()
     until("node3 is evicted", lambda: state(cluster, "node3") == "", TIMEOUT_S)
-    recipe = cluster.lab.recipe(lambda _: None, PROGRAM)
+    recipe = cluster.lab.bootstrap(lambda _: None, PROGRAM)
     for node in ("node1", "node2"):  # two voters have no majority while one of them restarts with new keys
         recipe.run_with_retries(cluster.lab.machine(1), "node", "resume", node)
     machine = cluster.lab.machine("node3")
@@ -376,7 +376,7 @@ def test_waiting_eviction_continues_after_each_proposed_step(cluster: Cluster) -
 
 def test_reinstalled_machine_joins_after_the_proposed_eviction_and_version(cluster: Cluster) -> None:
     lose(cluster, "node3")
-    (cluster.lab.directory / "node3" / machine_disk.FILE).unlink()
+    (cluster.lab.directory / "node3" / machine_disk.IMAGE_FILE).unlink()
     cluster.lab.power_on("node3", None)
     status, said = join(cluster, "node3")
     assert (status, "name_of_lost_node" in said) == (2, True), said

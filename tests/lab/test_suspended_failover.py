@@ -21,7 +21,7 @@ def problems(lab: Lab) -> set[str]:
 @pytest.mark.soak
 def test_reached_expulsion_limit_is_reported_and_an_operator_can_resume_failover() -> None:
     with on_loopback("d-radius", 5) as lab:
-        lab.recipe(lambda _: None, PROGRAM).bring_up()
+        lab.bootstrap(lambda _: None, PROGRAM).bring_up()
         until("all vote", lambda: len(voters_up(lab)) == 5, TIMEOUT_S)
         quorate_output(lab, 1, "cluster", "set", "expulsion_limit=1")
         lab.power_off(5)

@@ -31,7 +31,7 @@ UNIT = (
 def lab() -> Iterator[Lab]:
     """Two nodes with systemd, which form a cluster."""
     with with_systemd("systemd", 2) as made:
-        made.recipe(lambda _: None).bring_up()  # it returns before node2 answers
+        made.bootstrap(lambda _: None).bring_up()  # it returns before node2 answers
         until("node2 is up", lambda: node_states(made, 2) == {"node1": "up", "node2": "up"}, TIMEOUT_S)
         yield made
 

@@ -39,7 +39,7 @@ RUNS, STOPPED = "unmanaged_server_runs", "unmanaged_server_stopped"
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
     with with_systemd("habits", 3) as made:
-        made.recipe(lambda _: None).bring_up()
+        made.bootstrap(lambda _: None).bring_up()
         Scenario(made, print).allow_repeated_failures()  # the same nodes fail many times within minutes
         yield made
 
@@ -141,7 +141,7 @@ def test_postgresql_is_stopped_on_a_node_without_a_lease_also_after_a_boot(lab: 
     sync_disk(lab, 3)
     lab.power_off(3)
     until("another node serves", lambda: sql(lab, "TABLE written") == "7", TIMEOUT_S)
-    lab.cut(3, "others")
+    lab.partition(3, "others")
     lab.power_on(3)
     shell(lab, 3, f"rm {DATA}/postmaster.pid; {PG_CTL} -o '-k /tmp' start")
     until_status(lab, STOPPED, "PostgreSQL", "node3", on=3)
@@ -189,7 +189,7 @@ def test_postgresql_serves_elsewhere_if_the_unit_of_debian_has_its_port(lab: Lab
 def test_redis_that_is_started_on_a_suspended_node_is_stopped(lab: Lab) -> None:
     shell(lab, 1, "umask 077; echo hush >/run/password")
     with group(lab, "cache", "--redis --secret-file password=/run/password acceptable_loss=any"):
-        lab.cut(3, "others")
+        lab.partition(3, "others")
         until("node3 is down", lambda: node_states(lab).get("node3") == "down", TIMEOUT_S)
         shell(lab, 3, "runuser -u redis -- redis-server --dir /var/lib/redis/quorate --port 7000 --daemonize yes")
         until_status(lab, STOPPED, "Redis", "node3", on=3)
@@ -250,7 +250,7 @@ def test_virtual_machine_that_is_started_by_hand_does_not_run_twice(lab: Lab) ->
         shell(lab, 2, "virsh destroy guest")
         assert until_whole(lab, "guest") == 3
 
-        lab.cut(3, "others")
+        lab.partition(3, "others")
         until("the lease has expired", lambda: not machines(), TIMEOUT_S)
         until("libvirt knows that", lambda: "guest" not in shell(lab, 3, "virsh list"), TIMEOUT_S)
         shell(lab, 3, "virsh create /run/guest.xml")

@@ -12,7 +12,7 @@ import pytest
 
 from quorate.core.validation.report import build_report
 from quorate.lab import backends
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import DIRECTORY_ENVIRONMENT
 from quorate.lab.scenario import PROGRAM
 from quorate.node.config.settings import Settings
@@ -38,7 +38,7 @@ def block(lab: Lab, number: int, sender: str) -> None:
 
 def validate_before_joining(lab: Lab, shared: Path) -> dict[str, Any]:
     """Create a cluster on the first machine, and validate the second one, which wants to join it. Return the report."""
-    recipe, (node, new) = lab.recipe(lambda _: None, PROGRAM), lab.plan.node_machines
+    recipe, (node, new) = lab.bootstrap(lambda _: None, PROGRAM), lab.plan.node_machines
     recipe.create(node)
     recipe.run(node)
     recipe.run_with_retries(node, "status")
@@ -71,7 +71,7 @@ def test_machines_are_validated_before_they_are_members(tmp_path: Path, monkeypa
         report = build_report(asyncio.run(measure_machines(openings, Settings(), said.append)), "now")
         joining = validate_before_joining(lab, tmp_path)
     finally:
-        clear(tmp_path / "lab")
+        destroy_lab(tmp_path / "lab")
     assert [machine.facts is not None and machine.facts.cluster for machine in report.machines] == ["", ""]
     lost = {(path.network, path.sender) for path in report.paths if path.received == 0}
     assert lost == {("10.77.1.0/24", "node1")}

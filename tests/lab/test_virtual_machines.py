@@ -112,5 +112,5 @@ def test_virtual_machine_with_memory_older_than_its_disks_starts_anew(lab: Lab) 
 
 
 def test_virtual_machine_ends_with_the_lease_of_its_node(lab: Lab) -> None:
-    lab.cut(1, "others")
+    lab.partition(1, "others")
     until("the guest has ended", lambda: not run(lab, 1, "sh", "-c", "pgrep qemu-system || true"), TIMEOUT_S)

@@ -56,7 +56,7 @@ def test_group_of_a_frozen_sentinel_moves_only_after_the_watchdog_timeout(three_
     until("it is out", lambda: shown(lab, "node", "show", "node3").get("state") == "down", LIMIT_S)
     until("the group has gone", lambda: shown(lab, "group", "show", "db").get("owner") != "node3", LIMIT_S)
     signalled_at = float(str(told(dog)["signalled_at"]))
-    taken = [entry.at_s for entry in failover_phases.read(lab.directory, frozen_s) if entry.event == "assignment"]
+    taken = [entry.at_s for entry in failover_phases.read_logs(lab.directory, frozen_s) if entry.event == "assignment"]
     lease_over_s = frozen_s + PROFILES[lab.plan.profile].declaration_wait_s  # until then, the sentinel could signal
     assert min(taken) > lease_over_s + TIMEOUT_S, "a device would have reset the machine by then"
     assert shown(lab, "node", "show", "node3")["proof"] == "watchdog"
@@ -68,5 +68,5 @@ def test_group_of_a_frozen_sentinel_moves_only_after_the_watchdog_timeout(three_
     until("the node has ended", lambda: not lab.backend.processes(machine), LIMIT_S)
     assert told(dog)["armed"] is False
     settings.write_text(without_watchdog)
-    lab.recipe(lambda _: None, PROGRAM).run(machine)
+    lab.bootstrap(lambda _: None, PROGRAM).run(machine)
     until("it is up again", lambda: shown(lab, "node", "show", "node3").get("state") == "up", LIMIT_S)

@@ -34,7 +34,7 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
     with with_systemd("package", 1) as made:
         execute(made, 1, "rm -f /var/lib/man-db/auto-update")  # the index of all manuals takes seconds
         install(made, 1, package)
-        made.recipe(lambda _: None).bring_up()
+        made.bootstrap(lambda _: None).bring_up()
         execute(made, 1, f"quorate group create app; quorate resource create sleeper --group app {A_PROGRAM}")
         execute(made, 1, "quorate group start app --wait")
         yield made

@@ -73,7 +73,7 @@ def cluster_of(package: Path) -> Iterator[Lab]:
     with with_systemd("releases", 3) as lab:
         for number in (1, 2, 3):
             install(lab, number, package)
-        lab.recipe(lambda _: None).bring_up()
+        lab.bootstrap(lambda _: None).bring_up()
         try:
             yield lab
         finally:

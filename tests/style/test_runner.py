@@ -209,7 +209,7 @@ def test_unknown_part_of_the_soak_is_refused_with_the_names_of_all_parts() -> No
 
 
 def test_no_test_checks_a_promise_with_a_plain_assertion() -> None:
-    plain = re.compile(r"assert .*(both_active\(|active_on_two_nodes|\blost\()")
+    plain = re.compile(r"assert .*(find_split_brain\(|active_on_two_nodes|\blost\()")
     directories = (
         "lab",
         "lab/quorum",

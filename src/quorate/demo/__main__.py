@@ -21,7 +21,7 @@ from quorate.cli.terminal import replace_unprintable_characters, say
 from quorate.demo.run import LAB, SLACK_MS, Demo, WebServerDemo
 from quorate.demo.services import Services
 from quorate.demo.two_nodes import TwoNodes
-from quorate.lab.cluster import clear
+from quorate.lab.cluster import destroy_lab
 from quorate.lab.loopback import WEAK_ISOLATION
 from quorate.lab.plan import LabError, default_directory
 from quorate.lab.privileges import why_no_namespaces
@@ -84,11 +84,11 @@ class ThreeNodes(WebServerDemo):
 
     def _restart_switch(self) -> float:
         scenario = self.scenario
-        began_s = scenario.lab.silence()
+        began_s = scenario.lab.partition_all()
         time.sleep(NETWORK_OUTAGE_S)
         scenario.lab.heal()
-        scenario.until("the web server responds again", lambda: bool(scenario.answering()))
-        scenario.until("the database responds again", lambda: not scenario.cli_json("status")["problems"])
+        scenario.wait_until("the web server responds again", lambda: bool(scenario.serving_node()))
+        scenario.wait_until("the database responds again", lambda: not scenario.cli_json("status")["problems"])
         return began_s
 
     def _crash(self) -> float:
@@ -137,7 +137,7 @@ def main() -> int:
 
 def _run(chosen: type[Demo], profile: str, *, keep: bool) -> int:
     directory: Path = default_directory(LAB)
-    if clear(directory):
+    if destroy_lab(directory):
         say(f"The lab {LAB} of an earlier run was removed.")
     demo: Demo | None = None
     try:
@@ -147,18 +147,18 @@ def _run(chosen: type[Demo], profile: str, *, keep: bool) -> int:
         demo.run()
         if keep:
             demo.restart_all_nodes()
-            demo.scenario.forget_failures()
+            demo.scenario.reset_failures()
     except LabError as failure:
         print_problem(failure.problem)
         if demo is not None:
             demo.failures.append(failure.problem.what)
     except BaseException:
-        clear(directory)
+        destroy_lab(directory)
         with contextlib.suppress(OSError):  # the terminal may be gone
             say("The demo was interrupted, and has removed its lab.")
         raise
     if not keep:
-        clear(directory)
+        destroy_lab(directory)
     if demo is None or demo.failures:
         say(f"FAILED: {'; '.join(demo.failures) if demo else 'the lab could not be created'}")
         return 1

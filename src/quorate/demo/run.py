@@ -80,8 +80,10 @@ class Demo:
         lab = self.scenario.lab
         for machine in lab.plan.node_machines:
             if not processes_by_role(lab.backend.processes(machine)):
-                lab.recipe(lambda _: None, python_module("quorate")).run(machine)
-        self.scenario.until("all voters are up again", lambda: self.scenario.all_vote(self.scenario.voters), 60.0)
+                lab.bootstrap(lambda _: None, python_module("quorate")).run(machine)
+        self.scenario.wait_until(
+            "all voters are up again", lambda: self.scenario.has_voters_up(self.scenario.voters), 60.0
+        )
 
 
 class WebServerDemo(Demo):
@@ -101,11 +103,11 @@ class WebServerDemo(Demo):
         if changes:
             self.scenario.wait_online(began_s)
         result = self.scenario.measure_outage(began_s, 0.4 if changes else 1.5)
-        entries = failover_phases.read(self.scenario.lab.directory, began_s)
+        entries = failover_phases.read_logs(self.scenario.lab.directory, began_s)
         if changes and result.phases is not None:
-            say(f"            time: {result.phases.sentence()}")
+            say(f"            time: {result.phases.describe()}")
         elif changes:
-            say(f"            time: {failover_phases.restart_sentence(entries, began_s)}")
+            say(f"            time: {failover_phases.describe_restart(entries, began_s)}")
         else:
             is_changed = any(entry.event in {"assignment", "group changing"} for entry in entries)
             self.check("no resource was stopped or started", passed=not is_changed)
@@ -139,8 +141,8 @@ class WebServerDemo(Demo):
         self.say(f"group {GROUP} is online: a web server at {target}")
         with probing(scenario.lab, target, scenario.record_path):
             self.steps()
-        probes = outages.read(scenario.record_path)
-        both = outages.both_active(probes)
+        probes = outages.read_probes(scenario.record_path)
+        both = outages.find_split_brain(probes)
         say("")
         self.say(f"{len(probes)} probes in total")
         self.check("two nodes never responded at the same time", passed=not both)
@@ -153,5 +155,7 @@ class WebServerDemo(Demo):
         """Power on a node, and wait until it serves the group. Return the time at which the wait started."""
         self.scenario.lab.power_on(name, program=python_module("quorate"))
         before = boot_time_s()
-        self.scenario.until(f"the group responds from {name} again", lambda: self.scenario.answering() == name, 30.0)
+        self.scenario.wait_until(
+            f"the group responds from {name} again", lambda: self.scenario.serving_node() == name, 30.0
+        )
         return before

@@ -28,9 +28,9 @@ from quorate.demo.run import SLACK_MS, Demo
 from quorate.lab import backends, outages
 from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT, LabError
 from quorate.lab.power_switch import AGENT, AGENT_PROGRAM, power_switch
-from quorate.lab.probes.nfs_prober import LINE
+from quorate.lab.probes.nfs_prober import LINE_FORMAT
 from quorate.lab.probes.probing import probing
-from quorate.lab.shared_disks import SharedDisks, path
+from quorate.lab.shared_disks import SharedDisks, disk_path
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script
@@ -45,7 +45,7 @@ PREPARE: Final = read_script(__file__, "prepare-machine", SHARED_POINT=SHARED_PO
 
 CREATE_DATABASE: Final = read_script(__file__, "make-database", DATA=DATA)
 
-FILL_DISKS: Final = read_script(__file__, "fill-disks", ORDERS=path("orders"), DATA=DATA, FILES=path("files"))
+FILL_DISKS: Final = read_script(__file__, "fill-disks", ORDERS=disk_path("orders"), DATA=DATA, FILES=disk_path("files"))
 
 CREATE_TABLE: Final = "create table written (at timestamptz default now(), node text)"
 WRITE: Final = "insert into written (node) values (trim(pg_read_file('/etc/hostname'))) returning node"
@@ -193,7 +193,7 @@ class Services(Demo):
         address = (f"address={service.address}", "prefix_length=24")
         self.cli("group", "create", group, "--preferred", "node2")
         if service in ON_DISKS:
-            disk = (f"device={path(group)}", f"mount_point=/srv/{group}")
+            disk = (f"device={disk_path(group)}", f"mount_point=/srv/{group}")
             needs += self._create_resource(group, "disk", "File System", disk)
         if service is not FILES:
             needs += self._create_resource(group, "address", "IP Address", address)
@@ -222,7 +222,7 @@ class Services(Demo):
         self.say(title)
         before = self._owners()
         began_s = act()
-        self.scenario.until(
+        self.scenario.wait_until(
             "all services respond again",
             lambda: all(self._has_recovered(service, began_s) for service in services),
             RECOVERY_TIMEOUT_S,
@@ -246,7 +246,7 @@ class Services(Demo):
         lab = self.scenario.lab
         began_s = boot_time_s()
         self._shell(machine, "systemctl poweroff")
-        self.scenario.until(
+        self.scenario.wait_until(
             "the machine is off", lambda: not lab.backend.is_on(lab.machine(machine)), COMMAND_TIMEOUT_S
         )
         self.disks.detach(machine)
@@ -255,14 +255,14 @@ class Services(Demo):
     def _power_on(self, machine: str) -> None:
         self.scenario.lab.power_on(machine)
         self.disks.attach(machine)
-        self.scenario.until("all nodes vote", lambda: self.scenario.all_vote(self.nodes), COMMAND_TIMEOUT_S)
+        self.scenario.wait_until("all nodes vote", lambda: self.scenario.has_voters_up(self.nodes), COMMAND_TIMEOUT_S)
         self.say("all nodes are up again")
 
     def _check_at_the_end(self) -> None:
         say("")
         for service in (WEB, SITE):
             probes = self._probes(service)
-            held = not outages.both_active(probes)
+            held = not outages.find_split_brain(probes)
             self.check(
                 f"{service.what}: two nodes never responded at the same time ({len(probes)} probes)", passed=held
             )
@@ -274,7 +274,7 @@ class Services(Demo):
             )
         confirmed = sum(probe.ok for probe in self._probes(FILES))
         written = self._shell(self._owners()[FILES.group], f"cat {RECORD}")
-        whole = written.startswith("".join(map(LINE.format, range(confirmed))))
+        whole = written.startswith("".join(map(LINE_FORMAT.format, range(confirmed))))
         self.check(f"{FILES.what}: has all {confirmed} lines that it had confirmed", passed=confirmed > 0 and whole)
 
     # ---------------------------------------------------------------- queries
@@ -283,7 +283,7 @@ class Services(Demo):
         return self.scenario.lab.directory / f"{service.group}.jsonl"
 
     def _probes(self, service: Service) -> list[outages.Probe]:
-        return outages.read(self._record(service))
+        return outages.read_probes(self._record(service))
 
     def _has_recovered(self, service: Service, began_s: float) -> bool:
         """Return True if the service responds, and any failure since this time is over or had no effect."""

@@ -57,7 +57,10 @@ class TwoNodes(WebServerDemo):
         )
         self.wait_until_all_vote()
         self.step(
-            "one of the two networks fails", lambda: lab.cut(1, 2, networks=["a"]), max_outage_ms=0.0, changes=False
+            "one of the two networks fails",
+            lambda: lab.partition(1, 2, networks=["a"]),
+            max_outage_ms=0.0,
+            changes=False,
         )
         lab.heal()
         names = {m.name for m in lab.plan.node_machines}
@@ -81,14 +84,14 @@ class TwoNodes(WebServerDemo):
         lab = self.scenario.lab
         self.say(f"{other} loses power, and then a group is created")
         lab.power_off(other)
-        self.scenario.until(f"{other} is declared down", lambda: self.up() == {owner}, 20.0)
+        self.scenario.wait_until(f"{other} is declared down", lambda: self.up() == {owner}, 20.0)
         self.cli("group", "create", "written-while-away")
 
         def start() -> float:
             began_s = lab.power_off(owner)
             lab.power_on(other, program=PROGRAM)
-            self.scenario.until(
-                f"{other} forms the cluster and has the group", lambda: self.scenario.answering() == other
+            self.scenario.wait_until(
+                f"{other} forms the cluster and has the group", lambda: self.scenario.serving_node() == other
             )
             return began_s
 
@@ -105,11 +108,13 @@ class TwoNodes(WebServerDemo):
         lab = self.scenario.lab
         began_s = boot_time_s()
         for machine in lab.plan.node_machines:
-            lab.storage(machine.name, available=False)
-        self.scenario.until("the quorum resource is reported as down", lambda: not self.scenario.all_vote(3), 20.0)
+            lab.set_storage(machine.name, available=False)
+        self.scenario.wait_until(
+            "the quorum resource is reported as down", lambda: not self.scenario.has_voters_up(3), 20.0
+        )
         for machine in lab.plan.node_machines:
-            lab.storage(machine.name, available=True)
-        self.scenario.until("the quorum resource votes again", lambda: self.scenario.all_vote(3), 30.0)
+            lab.set_storage(machine.name, available=True)
+        self.scenario.wait_until("the quorum resource votes again", lambda: self.scenario.has_voters_up(3), 30.0)
         return began_s
 
     # ---------------------------------------------------------------- queries
@@ -129,5 +134,7 @@ class TwoNodes(WebServerDemo):
 
     def wait_until_all_vote(self) -> None:
         """Wait until both nodes and the quorum resource vote."""
-        self.scenario.until("both nodes and the quorum resource are up", lambda: self.scenario.all_vote(3), 60.0)
-        self.scenario.forget_failures()
+        self.scenario.wait_until(
+            "both nodes and the quorum resource are up", lambda: self.scenario.has_voters_up(3), 60.0
+        )
+        self.scenario.reset_failures()

@@ -40,7 +40,7 @@ SIGNAL_TIMEOUT_S: Final = 5.0
 
 
 @dataclass(frozen=True, slots=True)
-class Cut:
+class Partition:
     """A one-way partition: one network silently drops all frames from one machine to another."""
 
     sender: str
@@ -108,17 +108,17 @@ class Backend(Protocol):
     def unfreeze(self, machine: Machine) -> None:
         """Reconnect the machine's networks, and thaw all its processes."""
 
-    def cut(self, cuts: Iterable[Cut]) -> None:
+    def partition(self, partitions: Iterable[Partition]) -> None:
         """Drop all frames on these links from now on."""
 
     def heal(self) -> None:
         """Remove all partitions."""
 
-    def cuts(self) -> list[Cut]:
+    def partitions(self) -> list[Partition]:
         """Return all current partitions."""
 
 
-class SharedKernel(abc.ABC):
+class SharedKernelBackend(abc.ABC):
     """The base of backends whose machines' processes run on the host's kernel."""
 
     @abc.abstractmethod
@@ -211,7 +211,7 @@ def is_stopped(pid: int) -> bool:
     return state_of(pid) == "T"
 
 
-def send(pids: Iterable[int], number: signal.Signals) -> None:
+def send_signal(pids: Iterable[int], number: signal.Signals) -> None:
     """Send a signal to all `pids` in quick succession."""
     for pid in pids:
         with contextlib.suppress(ProcessLookupError):
@@ -235,7 +235,7 @@ def kill(pids: Iterable[int]) -> None:
 
 def stop(pids: Sequence[int]) -> None:
     """Send SIGSTOP to all `pids`, and wait until they are stopped."""
-    send(pids, signal.SIGSTOP)
+    send_signal(pids, signal.SIGSTOP)
     deadline_s = time.monotonic() + SIGNAL_TIMEOUT_S
     while any(Path(f"/proc/{pid}").exists() and not is_stopped(pid) for pid in pids):
         if time.monotonic() >= deadline_s:

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 WAIT_TIMEOUT_S: Final = 10.0
-KILL_AGAIN_S: Final = 0.1
+KILL_RETRY_S: Final = 0.1
 
 
 def find_root() -> Path | None:
@@ -58,9 +58,9 @@ def kill(group: Path) -> bool:
     """
     deadline_s = time.monotonic() + WAIT_TIMEOUT_S
     while time.monotonic() < deadline_s:
-        with _until_removed():
+        with _ignore_removed():
             (group / "cgroup.kill").write_text("1")
-        if _wait(group, "populated", "0", KILL_AGAIN_S):
+        if _wait(group, "populated", "0", KILL_RETRY_S):
             return True
     return False
 
@@ -80,7 +80,7 @@ def remove(group: Path) -> bool:
 def _wait(group: Path, key: str, value: str, timeout_s: float = WAIT_TIMEOUT_S) -> bool:
     """Wait until `cgroup.events` reports `value` for `key`, or the cgroup is removed. Return False on timeout."""
     deadline_s = time.monotonic() + timeout_s
-    with _until_removed(), (group / "cgroup.events").open("rb", buffering=0) as events:
+    with _ignore_removed(), (group / "cgroup.events").open("rb", buffering=0) as events:
         poller = select.poll()
         poller.register(events, select.POLLPRI)
         while True:
@@ -95,7 +95,7 @@ def _wait(group: Path, key: str, value: str, timeout_s: float = WAIT_TIMEOUT_S) 
 
 
 @contextlib.contextmanager
-def _until_removed() -> Iterator[None]:
+def _ignore_removed() -> Iterator[None]:
     """Suppress the errors that mean that the cgroup was removed."""
     try:
         yield

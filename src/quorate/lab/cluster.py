@@ -20,8 +20,8 @@ from typing import Final
 from quorate.files.lab_isolation import MARKER
 from quorate.files.paths import UnsafePath, locate_file
 from quorate.lab import backends, qemu
-from quorate.lab.backends import ROLES, Backend, Cut, error_text
-from quorate.lab.cluster_start import RUN_LOG, Recipe, Say
+from quorate.lab.backends import ROLES, Backend, Partition, error_text
+from quorate.lab.cluster_start import RUN_LOG, ClusterBootstrap, ProgressCallback
 from quorate.lab.ledger import Ledger
 from quorate.lab.loopback import Loopback
 from quorate.lab.namespaces import Namespaces
@@ -126,32 +126,32 @@ class Lab:
                 plan = replace(plan, hardware=qemu.prepare(directory, hardware))
             plan.write(directory)
             lab = Lab(plan, directory)
-            with lab.alone():
+            with lab.locked():
                 for machine in plan.machines:
                     lab.backend.power_on(machine)
             for machine in plan.node_machines if hardware else ():
                 lab.virtual.wait_for_boot(machine)
         except BaseException:
-            clear(directory)
+            destroy_lab(directory)
             raise
         return lab
 
-    def recipe(self, say: Say, program: tuple[str, ...] = ("quorate",)) -> Recipe:
+    def bootstrap(self, say: ProgressCallback, program: tuple[str, ...] = ("quorate",)) -> ClusterBootstrap:
         """Return the object that bootstraps a cluster in this lab."""
-        return Recipe(self.plan, self.backend, self.directory, say, program)
+        return ClusterBootstrap(self.plan, self.backend, self.directory, say, program)
 
     def machine(self, name_or_number: str | int) -> Machine:
         """Return the machine for a name or number such as `2`, `node2` or `client`."""
         return self.plan.machine(str(name_or_number))
 
-    def status(self) -> tuple[list[MachineStatus], list[Cut]]:
+    def status(self) -> tuple[list[MachineStatus], list[Partition]]:
         """Return the status of every machine, and all partitions."""
-        return [self._status(machine) for machine in self.plan.machines if machine.number], self.backend.cuts()
+        return [self._status(machine) for machine in self.plan.machines if machine.number], self.backend.partitions()
 
     def power_off(self, name_or_number: str | int) -> float:
         """Power off a machine, as if its power cable were pulled."""
         machine = self.machine(name_or_number)
-        with self.alone():
+        with self.locked():
             began_s = boot_time_s()
             self.backend.power_off(machine)
         return began_s
@@ -159,7 +159,7 @@ class Lab:
     def power_on(self, name_or_number: str | int, program: tuple[str, ...] | None = ("quorate",)) -> float:
         """Power on a machine. Its node also starts, unless `program` is None."""
         machine = self.machine(name_or_number)
-        with self.alone():
+        with self.locked():
             if self.backend.is_on(machine):
                 raise LabError("machine_already_on", machine=machine.name)
             began_s = boot_time_s()
@@ -169,10 +169,10 @@ class Lab:
         if self.plan.systemd:
             return began_s  # systemd starts the node
         if program is not None and machine.number and (self.directory / machine.name / RUN_LOG).exists():
-            self.recipe(lambda _: None, program).run(machine)
+            self.bootstrap(lambda _: None, program).run(machine)
         return began_s
 
-    def storage(self, name_or_number: str | int, *, available: bool) -> float:
+    def set_storage(self, name_or_number: str | int, *, available: bool) -> float:
         """Unmount the lab's shared directory on a machine, or mount it again."""
         machine = self.machine(name_or_number)
         if not self.plan.namespaces:
@@ -181,7 +181,7 @@ class Lab:
             raise LabError("lab_without_shared_folder")
         shared = str(self.directory / SHARED_DIRECTORY)
         argv = ("mount", "--bind", shared, SHARED_POINT) if available else ("umount", "-l", SHARED_POINT)
-        with self.alone():
+        with self.locked():
             began_s = boot_time_s()
             done = backends.run(self.backend, machine, argv, timeout_s=10.0, capture=True)
         if done.returncode:
@@ -190,7 +190,7 @@ class Lab:
             )
         return began_s
 
-    def cut(
+    def partition(
         self, sender: str | int, receiver: str | int, *, one_way: bool = False, networks: Sequence[str] = ()
     ) -> float:
         """Drop all packets from one machine to another.
@@ -202,25 +202,25 @@ class Lab:
         pairs = self._pairs(str(sender), str(receiver))
         if not one_way:
             pairs += [(to, origin) for origin, to in pairs]
-        cuts = [
-            Cut(origin.name, to.name, network.name)
+        partitions = [
+            Partition(origin.name, to.name, network.name)
             for origin, to in pairs
             for network in chosen
             if _both_on(network, origin, to)
         ]
-        if not cuts:
+        if not partitions:
             raise LabError("machines_not_connected", sender=sender, receiver=receiver)
         began_s = boot_time_s()
-        self.backend.cut(cuts)
+        self.backend.partition(partitions)
         return began_s
 
-    def silence(self, networks: Sequence[str] = ()) -> float:
+    def partition_all(self, networks: Sequence[str] = ()) -> float:
         """Simulate a network outage, like a switch restart: drop all packets on `networks` (default: all)."""
         machines = [machine for machine in self.plan.machines if machine.name != SWITCH]
         pairs = list(itertools.permutations(machines, 2))
         began_s = boot_time_s()
-        self.backend.cut(
-            Cut(origin.name, to.name, network.name)
+        self.backend.partition(
+            Partition(origin.name, to.name, network.name)
             for network in parse_networks(tuple(networks))
             for origin, to in pairs
             if _both_on(network, origin, to)
@@ -236,7 +236,7 @@ class Lab:
     def freeze(self, name_or_number: str | int, role: str | None = None) -> float:
         """Freeze a machine and disconnect its networks. With `role`, only send SIGSTOP to that process."""
         machine = self.machine(name_or_number)
-        with self.alone():
+        with self.locked():
             if role is not None:
                 found = self._processes(machine, [role])
                 began_s = boot_time_s()
@@ -251,7 +251,7 @@ class Lab:
     def unfreeze(self, name_or_number: str | int) -> float:
         """Resume a machine after `freeze`."""
         machine = self.machine(name_or_number)
-        with self.alone():
+        with self.locked():
             began_s = boot_time_s()
             self.backend.unfreeze(machine)
         return began_s
@@ -272,7 +272,7 @@ class Lab:
         return backends.run(self.backend, self.machine(name_or_number), argv).returncode
 
     @contextlib.contextmanager
-    def alone(self) -> Iterator[None]:
+    def locked(self) -> Iterator[None]:
         """Hold the lab's lock, so that no other command changes the lab."""
         with _locked(self.directory):
             yield
@@ -310,7 +310,7 @@ def _both_on(network: Network, one: Machine, other: Machine) -> bool:
     return network in one.networks and network in other.networks
 
 
-def clear(directory: Path) -> bool:
+def destroy_lab(directory: Path) -> bool:
     """Remove the lab in a directory, even a partially created one. Return False if there is no directory.
 
     Raise LabError if part of the lab cannot be removed.
@@ -321,7 +321,7 @@ def clear(directory: Path) -> bool:
     if any(directory.iterdir()) and not (directory / LEDGER_FILE).exists():
         raise LabError("folder_is_no_lab", folder=directory, file=LEDGER_FILE)
     with _locked(directory):
-        left = Ledger(directory / LEDGER_FILE).undo()
+        left = Ledger(directory / LEDGER_FILE).clean_up()
         for machine in _loopback_machines(directory):
             try:
                 Loopback(directory).power_off(machine)

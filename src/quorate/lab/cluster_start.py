@@ -28,12 +28,12 @@ from quorate.runtime.shell_scripts import read_script, shell_command
 READY_TIMEOUT_S: Final = 30.0
 COMMAND_TIMEOUT_S: Final = 60.0
 RETRY_PAUSE_S: Final = 0.1
-FEW_NODES: Final = 10
+UNTHROTTLED_NODES: Final = 10
 """Beyond this many nodes, each one joins only when CPU time is free, because a join loads every node."""
 FREE_CORES: Final = 0.3
 RUN_LOG: Final = "node.log"
 
-Say = Callable[[str], None]
+ProgressCallback = Callable[[str], None]
 _ENABLE_NODE: Final = read_script(__file__, "enable-node")
 _WRITE_SETTINGS: Final = read_script(__file__, "write-settings")
 
@@ -57,13 +57,13 @@ def wait_for_idle_cpu() -> None:
 
 
 @dataclass(frozen=True, slots=True)
-class Recipe:
+class ClusterBootstrap:
     """Bootstraps the cluster of one lab. `program` is the argv prefix of every command; tests replace it."""
 
     plan: Plan
     backend: Backend
     folder: Path
-    say: Say
+    say: ProgressCallback
     program: tuple[str, ...] = ("quorate",)
     settings: tuple[str, ...] = ()
     """Extra lines for node.toml."""
@@ -77,20 +77,20 @@ class Recipe:
         self.create(first)
         self.run(first)
         if isinstance(self.backend, VirtualMachines):
-            self.backend.share_profile(first)
+            self.backend.copy_client_context(first)
             # no heartbeats on the storage and control networks
             self.run_with_retries(first, "cluster", "set", "default_network_role=none")
         else:
             self.run_with_retries(first, "status")
         for running, machine in enumerate(others, 1):
-            if running >= FEW_NODES:
+            if running >= UNTHROTTLED_NODES:
                 wait_for_idle_cpu()
             self.join(machine, self.token(first))
             self.run(machine)
         if self.plan.quorum == "directory":
-            self.share_quorum(first)
+            self.set_up_quorum_storage(first)
         if self.plan.quorum == "share":
-            self.share_record(first)
+            self.set_up_light_witness(first)
 
     def wait_until_up(self) -> None:
         """Wait until the cluster has admitted all its nodes, or for at most `READY_TIMEOUT_S`."""
@@ -102,13 +102,13 @@ class Recipe:
             time.sleep(RETRY_PAUSE_S)
         self.say("not all nodes are up yet; see why: quorate lab exec 1 -- quorate status")
 
-    def share_quorum(self, machine: Machine) -> None:
+    def set_up_quorum_storage(self, machine: Machine) -> None:
         """Use the shared directory as the quorum storage, and wait until the quorum resource votes."""
         argv = ["quorum", "set", "node_and_disk_majority", "--directory", self.plan.quorum_path(self.folder)]
         self._run_checked(machine, *argv, "--wait", "--timeout", "50")
         self.say(f"the quorum resource votes; its storage is {self.plan.quorum_path(self.folder)} on every node")
 
-    def share_record(self, machine: Machine) -> None:
+    def set_up_light_witness(self, machine: Machine) -> None:
         """Use the shared directory for a light witness, and wait until either node may continue alone."""
         argv = ["quorum", "set", "light_witness", "--share", self.plan.quorum_path(self.folder)]
         self.run_with_retries(machine, *argv)  # the cluster refuses the command until the other node is up
@@ -141,10 +141,10 @@ class Recipe:
                 raise self._failure(machine, ("quorate", *argv), done)
             time.sleep(RETRY_PAUSE_S)
 
-    def join(self, machine: Machine, token: str) -> None:
+    def join(self, machine: Machine, create_token: str) -> None:
         """Join this machine to the cluster."""
         self._write_settings(machine)
-        self._run_checked(machine, "node", "join", token, "--node-name", machine.name, *self._networks(machine))
+        self._run_checked(machine, "node", "join", create_token, "--node-name", machine.name, *self._networks(machine))
         self.say(f"{machine.name} has joined the cluster")
 
     def run(self, machine: Machine) -> None:
@@ -159,10 +159,10 @@ class Recipe:
                 raise self._failure(machine, argv, done)
             self.say(f"{machine.name} is started")
             return
-        backends.start(self.backend, machine, (*self.program, "node", "run"), self.log(machine))
+        backends.start(self.backend, machine, (*self.program, "node", "run"), self.log_path(machine))
         self.say(f"{machine.name} is started")
 
-    def log(self, machine: Machine) -> Path:
+    def log_path(self, machine: Machine) -> Path:
         """Return the path of the node's log file."""
         return self.folder / machine.name / (CONSOLE_LOG if self.plan.hardware else RUN_LOG)
 
@@ -200,7 +200,7 @@ class Recipe:
     def _failure(self, machine: Machine, argv: Sequence[str], done: subprocess.CompletedProcess[str]) -> LabError:
         command, problem = " ".join(argv), error_text(done)
         return LabError(
-            "lab_command_failed", command=command, machine=machine.name, problem=problem, log=self.log(machine)
+            "lab_command_failed", command=command, machine=machine.name, problem=problem, log=self.log_path(machine)
         )
 
     def _run_command(self, machine: Machine, *argv: str) -> subprocess.CompletedProcess[str]:

@@ -50,7 +50,7 @@ def run(
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with here, _file("output") as output, _file("errors") as errors:
         with there:
-            socket.send_fds(_loaded(), [encode(request)], [there.fileno(), output.fileno(), errors.fileno()])
+            socket.send_fds(_fork_server(), [encode(request)], [there.fileno(), output.fileno(), errors.fileno()])
         here.settimeout(timeout_s)
         try:
             status = int(here.recv(16) or -signal.SIGKILL)  # no response: the machine has lost power
@@ -69,7 +69,7 @@ def _written(file: BinaryIO) -> bytes:
 
 
 @functools.cache
-def _loaded() -> socket.socket:
+def _fork_server() -> socket.socket:
     """Start the fork server, which imports `quorate` once. Return the socket for sending commands."""
     here, there = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     with there:

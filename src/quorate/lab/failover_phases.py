@@ -12,7 +12,7 @@ from pathlib import Path
 
 
 @dataclass(frozen=True, slots=True)
-class Entry:
+class LogEntry:
     """One line of a node's daemon log."""
 
     at_s: float
@@ -21,9 +21,9 @@ class Entry:
     fields: dict[str, object]
 
 
-def read(directory: Path, since_s: float = 0.0) -> list[Entry]:
+def read_logs(directory: Path, since_s: float = 0.0) -> list[LogEntry]:
     """Return the log entries of all nodes since the boot time `since_s`, in chronological order."""
-    found: list[Entry] = []
+    found: list[LogEntry] = []
     for path in (*directory.glob("node*/log/service.log"), *directory.glob("node*/root/var/log/quorate/service.log")):
         machine = path.relative_to(directory).parts[0]
         for line in path.read_text(errors="replace").splitlines():
@@ -33,7 +33,7 @@ def read(directory: Path, since_s: float = 0.0) -> list[Entry]:
             except (ValueError, KeyError, TypeError):
                 continue
             if at_s >= since_s:
-                found.append(Entry(at_s, machine, str(fields.get("event", "")), fields))
+                found.append(LogEntry(at_s, machine, str(fields.get("event", "")), fields))
     return sorted(found, key=lambda entry: entry.at_s)
 
 
@@ -48,7 +48,7 @@ class Phases:
     cause: str
     owner: int
 
-    def sentence(self) -> str:
+    def describe(self) -> str:
         """Format the phase durations as one line."""
         return (
             f"detect {self.detect_ms:.0f} ms, decide {self.decide_ms:.0f} ms, stop {self.stop_ms:.0f} ms, "
@@ -56,7 +56,7 @@ class Phases:
         )
 
 
-def phases(entries: list[Entry], group: str, began_s: float) -> Phases | None:
+def measure_phases(entries: list[LogEntry], group: str, began_s: float) -> Phases | None:
     """Return the phases of the group's first change of owner after `began_s`, or None if there was none."""
     suspected = {"suspect", "suspect at a quicker pace"}
     detected = next((e.at_s for e in entries if e.event == "authority" and e.fields.get("branch") in suspected), None)
@@ -87,7 +87,7 @@ def phases(entries: list[Entry], group: str, began_s: float) -> Phases | None:
     )
 
 
-def restart_sentence(entries: list[Entry], began_s: float) -> str:
+def describe_restart(entries: list[LogEntry], began_s: float) -> str:
     """Describe how long a group's local restart took: to detect the failure, and to start again."""
     seen = next((entry.at_s for entry in entries if entry.event == "group changing"), None)
     if seen is None:

@@ -32,7 +32,7 @@ CLONE_NEWUTS: Final = 0x0400_0000
 CLONE_NEWIPC: Final = 0x0800_0000
 CLONE_NEWNET: Final = 0x4000_0000
 CLONE_NEWCGROUP: Final = 0x0200_0000
-ALL: Final = kernel.CLONE_NEWNS | kernel.CLONE_NEWPID | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWNET
+ALL_NAMESPACES: Final = kernel.CLONE_NEWNS | kernel.CLONE_NEWPID | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWNET
 READY: Final = "ready"
 
 NETWORKS_CONNECTED: Final = signal.SIGUSR1
@@ -45,7 +45,7 @@ a power loss, and is readable while the machine is off."""
 
 def main(machine: str, directory: Path, ledger: Ledger, options: Sequence[str]) -> None:
     """Create a machine's namespaces, fork its init process, and record that process in the ledger."""
-    kernel.unshare(ALL | CLONE_NEWCGROUP if options else ALL)
+    kernel.unshare(ALL_NAMESPACES | CLONE_NEWCGROUP if options else ALL_NAMESPACES)
     parent_done, release_child = os.pipe()
     child = os.fork()
     if child == 0:
@@ -104,7 +104,7 @@ def _mount_all(directory: Path) -> None:
     _mount("-t", "proc", "proc", "/proc")
     _mount("-t", "tmpfs", "-o", "mode=755", "run", "/run")
     machine_disk.mount(directory)
-    disk = machine_disk.POINT
+    disk = machine_disk.MOUNT_POINT
     for below, own in {"/etc": disk / "etc", "/var/lib": disk / "state", "/var/log": directory / LOG_DIRECTORY}.items():
         upper, work = Path(f"/run/lab/{own.name}/upper"), Path(f"/run/lab/{own.name}/work")
         for made in (upper, work, own):

@@ -5,7 +5,7 @@ veth pairs, addresses, packet filters and mounts. It disappears with the process
 disappears with its mount. Other programs on the host do not see it, so names cannot conflict.
 
 A process or cgroup is recorded before it can do anything. The kernel reuses PIDs, so a process entry also holds the
-start time and the boot id. `undo` kills and removes only what is recorded and still exists.
+start time and the boot id. `clean_up` kills and removes only what is recorded and still exists.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ class Ledger:
                 return process if process.alive else None
         return None
 
-    def undo(self) -> list[str]:
+    def clean_up(self) -> list[str]:
         """Kill every recorded process, and remove every recorded cgroup and each disk's loop devices.
 
         Return a message for each process or cgroup that remains.

@@ -18,7 +18,7 @@ from typing import Final
 
 from quorate.adapters.process.proc import children_of
 from quorate.files.lab_isolation import MARKER
-from quorate.lab.backends import Cut, SharedKernel, base_environment, is_stopped, kill, send, stop
+from quorate.lab.backends import Partition, SharedKernelBackend, base_environment, is_stopped, kill, send_signal, stop
 from quorate.lab.commands import ExecutionTarget
 from quorate.lab.plan import MACHINE_ENVIRONMENT, LabError, Machine
 from quorate.lab.privileges import can_isolate_programs, why_no_namespaces
@@ -32,7 +32,7 @@ OFF_TIMEOUT_S: Final = 10.0
 _ON: Final = "on"
 
 
-def notices() -> list[str]:
+def limitations() -> list[str]:
     """Return the limitations of a new loopback lab, with their reasons."""
     limits = (
         f"This lab has no network namespaces, because {why_no_namespaces() or 'you have used --loopback'}. All nodes "
@@ -41,7 +41,7 @@ def notices() -> list[str]:
     return [limits] if can_isolate_programs() else [limits, WEAK_ISOLATION]
 
 
-class Loopback(SharedKernel):
+class Loopback(SharedKernelBackend):
     """Runs a lab's nodes in directories, without namespaces."""
 
     def __init__(self, directory: Path) -> None:
@@ -53,14 +53,14 @@ class Loopback(SharedKernel):
         (self._directory / machine.name / "root").mkdir(parents=True, exist_ok=True)
         if not can_isolate_programs():
             (self._directory / machine.name / MARKER).touch()
-        self._mark(machine).touch()
+        self._power_marker(machine).touch()
 
     def power_off(self, machine: Machine) -> None:
         """Kill the node's processes repeatedly until none is left, because one may fork just before it dies.
 
         Raise LabError if some do not exit within `OFF_TIMEOUT_S`.
         """
-        self._mark(machine).unlink(missing_ok=True)
+        self._power_marker(machine).unlink(missing_ok=True)
         deadline_s = time.monotonic() + OFF_TIMEOUT_S
         while found := self.processes(machine):
             if time.monotonic() >= deadline_s:
@@ -71,7 +71,7 @@ class Loopback(SharedKernel):
 
     def is_on(self, machine: Machine) -> bool:
         """Return True if the node is powered on."""
-        return self._mark(machine).exists()
+        return self._power_marker(machine).exists()
 
     def is_frozen(self, machine: Machine) -> bool:
         """Return True if all processes of the node are stopped."""
@@ -125,19 +125,19 @@ class Loopback(SharedKernel):
 
     def unfreeze(self, machine: Machine) -> None:
         """Send SIGCONT to all processes of the node."""
-        send(self.processes(machine), signal.SIGCONT)
+        send_signal(self.processes(machine), signal.SIGCONT)
 
-    def cut(self, cuts: Iterable[Cut]) -> None:
+    def partition(self, partitions: Iterable[Partition]) -> None:
         """Raise LabError, because there are no networks to partition."""
-        del cuts
+        del partitions
         raise LabError("lab_without_namespaces", missing="connections to cut")
 
     def heal(self) -> None:
         """Do nothing, because a lab without namespaces has no partitions."""
 
-    def cuts(self) -> list[Cut]:
+    def partitions(self) -> list[Partition]:
         """Return an empty list, because a lab without namespaces has no partitions."""
         return []
 
-    def _mark(self, machine: Machine) -> Path:
+    def _power_marker(self, machine: Machine) -> Path:
         return self._directory / machine.name / _ON

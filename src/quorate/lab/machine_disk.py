@@ -16,11 +16,11 @@ from typing import Final
 
 from quorate.adapters import file_systems
 
-FILE: Final = "disk.img"
+IMAGE_FILE: Final = "disk.img"
 SIZE_BYTES: Final = 8 << 30
 """The size of a disk. The image is sparse."""
-POINT: Final = Path("/run/lab/disk")
-OPTIONS: Final = (
+MOUNT_POINT: Final = Path("/run/lab/disk")
+MOUNT_OPTIONS: Final = (
     "loop",
     "barrier=0",  # data is safe once it reaches the image; `fsync` need not wait for the host's disk
     "commit=3600",  # new directory entries reach the disk at the next `fsync`, not after 5 s
@@ -31,11 +31,11 @@ RELEASE_TIMEOUT_S: Final = 10.0
 
 
 def mount(directory: Path) -> None:
-    """Mount the disk of the machine in this directory on `POINT`, creating it if necessary. Raises OSError.
+    """Mount the disk of the machine in this directory on `MOUNT_POINT`, creating it if necessary. Raises OSError.
 
     Call this in the machine's mount namespace, where /run is already empty.
     """
-    file = directory / FILE
+    file = directory / IMAGE_FILE
     if not file.exists():
         _create(file)
     # `mount` would reuse the previous device, whose file system is shut down.
@@ -44,17 +44,17 @@ def mount(directory: Path) -> None:
         if time.monotonic() >= deadline_s:
             raise OSError(f"a program outside the machine still uses its disk {devices[0]}")
         time.sleep(0.01)
-    POINT.mkdir(parents=True)
-    run("mount", "-t", "ext4", "-o", ",".join(OPTIONS), str(file), str(POINT))
+    MOUNT_POINT.mkdir(parents=True)
+    run("mount", "-t", "ext4", "-o", ",".join(MOUNT_OPTIONS), str(file), str(MOUNT_POINT))
 
 
 def sync() -> None:
     """Flush the disk that `mount` mounted. Raises OSError."""
-    run("sync", "--file-system", str(POINT))
+    run("sync", "--file-system", str(MOUNT_POINT))
 
 
 @contextlib.contextmanager
-def losing_power(directory: Path, init_process: int) -> Iterator[None]:
+def power_loss(directory: Path, init_process: int) -> Iterator[None]:
     """Drop the machine's unsynced data after the `with` block has killed its processes. Raises OSError.
 
     When the machine dies, its file systems would be unmounted, which flushes them. So they are held open until the disk
@@ -64,18 +64,18 @@ def losing_power(directory: Path, init_process: int) -> Iterator[None]:
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the machine has just exited by itself
             held.callback(os.close, os.open(f"/proc/{init_process}/root", os.O_PATH | os.O_CLOEXEC))
         disks = []
-        for device in _devices(directory / FILE):
+        for device in _devices(directory / IMAGE_FILE):
             # While the device is open, no other lab can get it.
             held.callback(os.close, os.open(device, os.O_RDONLY | os.O_CLOEXEC))
-            if device in _devices(directory / FILE):
-                disks.append(held.enter_context(opened(device)))
+            if device in _devices(directory / IMAGE_FILE):
+                disks.append(held.enter_context(open_root(device)))
         yield
         for disk in disks:
             file_systems.shut_down_at(disk)
 
 
 @contextlib.contextmanager
-def opened(device: str) -> Iterator[int]:
+def open_root(device: str) -> Iterator[int]:
     """Open the root directory of the ext4 on a device, wherever a machine has mounted it. Raises OSError."""
     with contextlib.ExitStack() as held:
         held.callback(os.close, mounted := file_systems.mount_detached(device, "ext4"))

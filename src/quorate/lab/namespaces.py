@@ -16,32 +16,32 @@ from pathlib import Path
 from typing import Final
 
 from quorate.lab import cgroup, first_process, machine_disk, systemd_machine
-from quorate.lab.backends import SharedKernel, base_environment, is_stopped, send
+from quorate.lab.backends import SharedKernelBackend, base_environment, is_stopped, send_signal
 from quorate.lab.commands import ExecutionTarget
 from quorate.lab.ledger import Ledger, Process
-from quorate.lab.plan import HIDDEN, LEDGER_FILE, MACHINE_ENVIRONMENT, SWITCH, LabError, Machine, Plan
+from quorate.lab.plan import LEDGER_FILE, MACHINE_ENVIRONMENT, SHADOWED_PATHS, SWITCH, LabError, Machine, Plan
 from quorate.lab.switch import Switch
 from quorate.runtime.overriding import override
 from quorate.runtime.own_programs import python_module
 from quorate.runtime.shell_scripts import read_script, shell_command
 
 _JOIN: Final = read_script(__file__, "join-cgroup")
-_EVERYTHING: Final = ("--net", "--mount", "--uts", "--ipc", "--pid", "--cgroup")
+_ALL_NAMESPACES: Final = ("--net", "--mount", "--uts", "--ipc", "--pid", "--cgroup")
 _COMMANDS: Final = "commands"
 """The cgroup for commands on a systemd machine, whose own cgroup must contain no processes."""
 BOOT_TIMEOUT_S: Final = 120.0
 """Timeout for systemd's boot, in seconds. An idle host needs about 3 s."""
 
 
-class Namespaces(SharedKernel):
+class Namespaces(SharedKernelBackend):
     """Runs a lab's machines in namespaces."""
 
     def __init__(self, plan: Plan, directory: Path) -> None:
         root = cgroup.find_root()
         if root is None:
             raise LabError("control_groups_missing")
-        if any(directory.is_relative_to(hidden) for hidden in HIDDEN):
-            raise LabError("lab_folder_hidden", folder=directory, hidden=", ".join(HIDDEN))
+        if any(directory.is_relative_to(hidden) for hidden in SHADOWED_PATHS):
+            raise LabError("lab_folder_hidden", folder=directory, hidden=", ".join(SHADOWED_PATHS))
         self._directory = directory
         self._systemd = plan.systemd
         self._networks = plan.node_machines[0].networks
@@ -49,12 +49,12 @@ class Namespaces(SharedKernel):
         self._ledger = Ledger(directory / LEDGER_FILE)
         self._switch_machine = Machine(SWITCH, 0, ())
         self._switch = switch = Switch(self._network_of(self._switch_machine))
-        self.cut, self.heal, self.cuts = switch.cut, switch.heal, switch.cuts
+        self.partition, self.heal, self.partitions = switch.cut, switch.heal, switch.partitions
 
     def power_on(self, machine: Machine, *, bare: bool = False) -> None:
         """Create a machine and connect its networks. With `bare`, systemd does not start the node."""
         systemd = self._has_systemd(machine)
-        self._create_cgroups(self._group_of(machine), self._commands_of(machine))
+        self._create_cgroups(self._cgroup_of(machine), self._command_cgroup(machine))
         directory = self._directory / machine.name
         directory.mkdir(exist_ok=True)
         argv = python_module(
@@ -64,7 +64,7 @@ class Namespaces(SharedKernel):
             argv += ("--systemd", *([f"systemd.mask={systemd_machine.UNIT}"] if bare else []))
         system = {name: value for name, value in os.environ.items() if name == systemd_machine.SYSTEM_ENVIRONMENT}
         starting = subprocess.Popen(
-            in_group(self._group_of(machine), argv),
+            in_cgroup(self._cgroup_of(machine), argv),
             env=self.environment(machine) | system,
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
@@ -80,9 +80,9 @@ class Namespaces(SharedKernel):
         else:
             # If the machine exited by itself, the kernel may not have deleted its previous network yet.
             self._switch.remove(machine)
-            self._switch.connect(machine, self._first(machine).pid, self._network_of(machine))
+            self._switch.connect(machine, self._init_process(machine).pid, self._network_of(machine))
         if systemd:
-            os.kill(self._first(machine).pid, first_process.NETWORKS_CONNECTED)
+            os.kill(self._init_process(machine).pid, first_process.NETWORKS_CONNECTED)
             if problem := systemd_machine.wait_for_boot(self.command(machine, ()), BOOT_TIMEOUT_S):
                 raise LabError("machine_not_started", machine=machine.name, problem=problem)
 
@@ -92,12 +92,12 @@ class Namespaces(SharedKernel):
         The init process can exit only after all other processes in its namespace have been reaped. A process that
         entered from outside has a parent outside, which may be frozen. So the whole cgroup is killed, and then thawed.
         """
-        init_process = self._first(machine)
+        init_process = self._init_process(machine)
         self._switch.unplug(machine)
-        with machine_disk.losing_power(self._directory / machine.name, init_process.pid):
-            cgroup.kill(self._group_of(machine))
+        with machine_disk.power_loss(self._directory / machine.name, init_process.pid):
+            cgroup.kill(self._cgroup_of(machine))
             init_process.kill()
-        cgroup.freeze(self._group_of(machine), frozen=False)
+        cgroup.freeze(self._cgroup_of(machine), frozen=False)
         self._switch.remove(machine)
 
     def is_on(self, machine: Machine) -> bool:
@@ -106,31 +106,34 @@ class Namespaces(SharedKernel):
 
     def is_frozen(self, machine: Machine) -> bool:
         """Return True if the machine's cgroup is frozen."""
-        return cgroup.is_frozen(self._group_of(machine))
+        return cgroup.is_frozen(self._cgroup_of(machine))
 
     def command(self, machine: Machine, argv: Sequence[str]) -> list[str]:
         """Return a command that joins the machine's cgroup, enters all its namespaces and runs `argv`."""
         target = str(self.execution_target(machine).first_process)
-        return in_group(self._commands_of(machine), ("nsenter", "--target", target, *_EVERYTHING, "--", *argv))
+        return in_cgroup(self._command_cgroup(machine), ("nsenter", "--target", target, *_ALL_NAMESPACES, "--", *argv))
 
     def service_command(self, machine: Machine, argv: Sequence[str]) -> list[str]:
         """Return a command that starts `argv` on the machine, in a new delegated cgroup."""
         if self._has_systemd(machine):
             return self.command(machine, ("setsid", "--fork", *argv))
-        group = Path(tempfile.mkdtemp(prefix="service-", dir=self._group_of(machine)))
+        group = Path(tempfile.mkdtemp(prefix="service-", dir=self._cgroup_of(machine)))
         os.setxattr(group, "trusted.delegate", b"1")
-        return self.command(machine, ("setsid", "--fork", *in_group(group, argv)))
+        return self.command(machine, ("setsid", "--fork", *in_cgroup(group, argv)))
 
     def execution_target(self, machine: Machine) -> ExecutionTarget:
         """Return the machine's cgroup and init process. Raise LabError if the machine is frozen."""
         if self.is_frozen(machine):
             raise LabError("machine_frozen", machine=machine.name)
-        return ExecutionTarget(control_group=str(self._commands_of(machine)), first_process=self._first(machine).pid)
+        return ExecutionTarget(
+            control_group=str(self._command_cgroup(machine)), first_process=self._init_process(machine).pid
+        )
 
     def network_command(self, machine: Machine, argv: Sequence[str]) -> list[str]:
         """Return a command that joins the machine's cgroup, enters only its network namespace and runs `argv`."""
-        return in_group(
-            self._commands_of(machine), ("nsenter", "--target", str(self._first(machine).pid), "--net", "--", *argv)
+        return in_cgroup(
+            self._command_cgroup(machine),
+            ("nsenter", "--target", str(self._init_process(machine).pid), "--net", "--", *argv),
         )
 
     def environment(self, machine: Machine) -> dict[str, str]:
@@ -145,23 +148,23 @@ class Namespaces(SharedKernel):
     @override
     def processes(self, machine: Machine) -> list[int]:
         """Return the PIDs of all processes in the machine's cgroup."""
-        return cgroup.processes(self._group_of(machine))
+        return cgroup.processes(self._cgroup_of(machine))
 
     def freeze(self, machine: Machine) -> None:
         """Disconnect the networks, then freeze the machine. Otherwise the kernel would still respond for it."""
-        self._first(machine)
+        self._init_process(machine)
         self._switch.unplug(machine)
-        cgroup.freeze(self._group_of(machine), frozen=True)
+        cgroup.freeze(self._cgroup_of(machine), frozen=True)
 
     def unfreeze(self, machine: Machine) -> None:
         """Reconnect the networks, then resume all processes, including those stopped by a signal.
 
         The networks come first, because that order is the harder test for the cluster.
         """
-        self._first(machine)
+        self._init_process(machine)
         self._switch.plug(machine)
-        cgroup.freeze(self._group_of(machine), frozen=False)
-        send(filter(is_stopped, self.processes(machine)), signal.SIGCONT)
+        cgroup.freeze(self._cgroup_of(machine), frozen=False)
+        send_signal(filter(is_stopped, self.processes(machine)), signal.SIGCONT)
 
     def _create_cgroups(self, *groups: Path) -> None:
         for group in (self._group, *groups):
@@ -169,17 +172,17 @@ class Namespaces(SharedKernel):
                 self._ledger.record_cgroup(group)
                 group.mkdir()
 
-    def _group_of(self, machine: Machine) -> Path:
+    def _cgroup_of(self, machine: Machine) -> Path:
         return self._group / machine.name
 
-    def _commands_of(self, machine: Machine) -> Path:
+    def _command_cgroup(self, machine: Machine) -> Path:
         """Return the cgroup in which commands on this machine run."""
-        return self._group_of(machine) / _COMMANDS if self._has_systemd(machine) else self._group_of(machine)
+        return self._cgroup_of(machine) / _COMMANDS if self._has_systemd(machine) else self._cgroup_of(machine)
 
     def _has_systemd(self, machine: Machine) -> bool:
         return self._systemd and machine.number > 0
 
-    def _first(self, machine: Machine) -> Process:
+    def _init_process(self, machine: Machine) -> Process:
         process = self._ledger.init_process(machine.name)
         if process is None:
             raise LabError("machine_off", machine=machine.name)
@@ -192,13 +195,15 @@ class Namespaces(SharedKernel):
         """
 
         def inside(argv: Sequence[str]) -> list[str]:
-            target = str(self._first(machine).pid)
+            target = str(self._init_process(machine).pid)
             # Join the switch's cgroup: the machine may be frozen, and a command in its cgroup would freeze too.
-            return in_group(self._group_of(self._switch_machine), ("nsenter", "--target", target, "--net", "--", *argv))
+            return in_cgroup(
+                self._cgroup_of(self._switch_machine), ("nsenter", "--target", target, "--net", "--", *argv)
+            )
 
         return inside
 
 
-def in_group(group: Path, argv: Sequence[str]) -> list[str]:
+def in_cgroup(group: Path, argv: Sequence[str]) -> list[str]:
     """Return a command that joins a cgroup and then runs `argv`."""
     return list(shell_command(_JOIN, str(group), *argv))

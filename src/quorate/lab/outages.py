@@ -69,7 +69,7 @@ class Outage:
 
 
 @dataclass(frozen=True, slots=True)
-class BothActive:
+class SplitBrain:
     """Evidence of split brain: one node responded while another was certainly active."""
 
     at_ms: float
@@ -77,13 +77,13 @@ class BothActive:
     other: str
 
 
-def read(path: Path) -> list[Probe]:
+def read_probes(path: Path) -> list[Probe]:
     """Return all probes in a record, in the order sent. An incomplete last line is ignored."""
     whole, _, _ = path.read_text().rpartition("\n")
     return sorted((Probe(**json.loads(line)) for line in whole.splitlines()), key=lambda probe: probe.sent_ms)
 
 
-def outages(probes: Iterable[Probe], threshold_ms: float = THRESHOLD_MS) -> list[Outage]:
+def find_outages(probes: Iterable[Probe], threshold_ms: float = THRESHOLD_MS) -> list[Outage]:
     """Return every outage that is longer than the threshold.
 
     The time before the first successful probe does not count.
@@ -121,12 +121,12 @@ def _end_ms(ordered: Sequence[Probe], recovery: Probe | None) -> float:
 def _outage(ordered: Sequence[Probe], last: Probe, recovery: Probe | None) -> Outage:
     end_ms = _end_ms(ordered, recovery)
     inside = [probe for probe in ordered if last.sent_ms <= probe.sent_ms <= end_ms]
-    silences = [later.sent_ms - earlier.sent_ms for earlier, later in pairwise(inside)]
+    gaps = [later.sent_ms - earlier.sent_ms for earlier, later in pairwise(inside)]
     return Outage(
         begin_ms=last.sent_ms,
         end_ms=None if recovery is None else end_ms,
         length_ms=end_ms - last.sent_ms,
-        unprobed_ms=max(silences, default=0.0),
+        unprobed_ms=max(gaps, default=0.0),
         failed=sum(not probe.ok for probe in inside),
         node_before=last.node,
         node_after="" if recovery is None else recovery.node,
@@ -138,7 +138,7 @@ def longest_ms(probes: Iterable[Probe], threshold_ms: float = THRESHOLD_MS) -> f
 
     The threshold must exceed the probe interval, or all gaps merge into one outage.
     """
-    return max((outage.length_ms for outage in outages(probes, threshold_ms)), default=0.0)
+    return max((outage.length_ms for outage in find_outages(probes, threshold_ms)), default=0.0)
 
 
 def between(probes: Iterable[Probe], begin_ms: float, end_ms: float) -> list[Probe]:
@@ -146,14 +146,14 @@ def between(probes: Iterable[Probe], begin_ms: float, end_ms: float) -> list[Pro
     return [probe for probe in probes if begin_ms <= probe.sent_ms <= end_ms]
 
 
-def both_active(probes: Iterable[Probe]) -> list[BothActive]:
+def find_split_brain(probes: Iterable[Probe]) -> list[SplitBrain]:
     """Return every response that proves that two nodes were active at the same time."""
     by_node: dict[str, list[Probe]] = {}
     for probe in sorted(probes, key=lambda probe: probe.sent_ms):
         if probe.ok and probe.node:
             by_node.setdefault(probe.node, []).append(probe)
     proofs = [
-        BothActive(probe.completed_ms, node, other)
+        SplitBrain(probe.completed_ms, node, other)
         for other, responses in by_node.items()
         for begin_ms, end_ms in _active_periods(responses)
         for node, others in by_node.items()

@@ -38,7 +38,7 @@ SHARED_POINT: Final = "/run/lab/shared"
 """The mount point of the lab's shared directory on every machine."""
 SWITCH: Final = "switch"
 CLIENT: Final = "client"
-HIDDEN: Final = ("/etc", "/run", "/var/lib", "/var/log", "/proc", "/sys", "/dev")
+SHADOWED_PATHS: Final = ("/etc", "/run", "/var/lib", "/var/log", "/proc", "/sys", "/dev")
 """Every machine has its own version of these directories, so the lab's directory cannot be inside them."""
 
 _NAME = re.compile(r"[a-z][a-z0-9-]{0,19}")
@@ -91,7 +91,7 @@ class Network:
         """Return the IP address of a machine on this network, without the prefix length."""
         return f"{self.prefix}.{host}"
 
-    def hardware_address(self, host: int) -> str:
+    def mac_address(self, host: int) -> str:
         """Return a machine's MAC address on this network.
 
         It stays the same after a reboot, because neighbors cache it for many seconds.
@@ -213,14 +213,14 @@ class Plan:
         networks = (CLIENT_NETWORK, CONTROL_NETWORK) if self.hardware else (CLIENT_NETWORK,)
         return (Machine(SWITCH, 0, ()), Machine(CLIENT, 254, networks), *self.node_machines)
 
-    def machine(self, word: str) -> Machine:
+    def machine(self, name_or_number: str) -> Machine:
         """Return the machine for a name or number such as `2`, `node2` or `client`."""
-        wanted = f"node{word}" if word.isdigit() else word
+        wanted = f"node{name_or_number}" if name_or_number.isdigit() else name_or_number
         for machine in self.machines:
             if machine.name == wanted and machine.name != SWITCH:
                 return machine
         names = ", ".join(machine.name for machine in self.machines if machine.name != SWITCH)
-        raise LabError("input_unknown", kind="machine", name=repr(word), known=names)
+        raise LabError("input_unknown", kind="machine", name=repr(name_or_number), known=names)
 
     def write(self, folder: Path) -> None:
         """Write this plan to the lab's directory."""

@@ -23,7 +23,7 @@ from quorate.lab.plan import IMAGE_DIRECTORY, Hardware, LabError, Machine
 from quorate.lab.systemd_machine import SOURCE
 
 PROGRAM: Final = ("qemu-system-x86_64", "-nodefaults", "-display", "none", "--m", "1024")
-USUAL_SLOW: Final = 6
+DEFAULT_SLOWDOWN: Final = 6
 """With this factor, three emulated nodes with the `wide` profile keep their leases on two cores."""
 PROBE_TIMEOUT_S: Final = 20.0
 MONITOR_TIMEOUT_S: Final = 60.0
@@ -52,52 +52,71 @@ def prepare(directory: Path, wanted: Hardware) -> Hardware:
     if not wanted.slow and _kvm_works(image):
         return replace(made, slow=1)
     (directory / _SKIPPED).write_bytes(bytes(8))
-    return replace(made, slow=wanted.slow or USUAL_SLOW, is_emulated=True)
+    return replace(made, slow=wanted.slow or DEFAULT_SLOWDOWN, is_emulated=True)
 
 
 def command(directory: Path, machine: Machine, hardware: Hardware, options: Sequence[str], now_s: float) -> list[str]:
     """Return the command that starts a machine of the lab in `directory`. `options` are kernel parameters."""
-    image, own = directory / IMAGE_DIRECTORY, directory / machine.name
+    image, machine_directory = directory / IMAGE_DIRECTORY, directory / machine.name
     cards = ",".join(f"{network.interface}:{network.address(machine.host)}/24" for network in machine.networks)
     kernel = [_KERNEL_OPTIONS, f"machine={machine.name}", f"cards={cards}", *options]
     argv = [*PROGRAM, *_KVM]
     if hardware.is_emulated:
         kernel.append(_FOR_EMULATION)
-        argv = ["env", *map("=".join, slow_clock(directory, hardware).items()), _shared_time(directory), *PROGRAM]
+        argv = [
+            "env",
+            *map("=".join, slow_clock_environment(directory, hardware).items()),
+            _shared_time(directory),
+            *PROGRAM,
+        ]
     # The clocks of the running machines lag behind. A booting machine gets the same date.
     date = datetime.fromtimestamp(
         hardware.made_s + (now_s - hardware.made_s) / hardware.slow + skipped_s(directory), UTC
     )
     argv += ["-rtc", f"base={date:%Y-%m-%dT%H:%M:%S},clock=rt", *_boot(image, " ".join(kernel))]
-    argv += ["-daemonize", "-pidfile", f"{own}/pid", "-qmp", f"unix:{own}/monitor,server=on,wait=off"]
-    argv += ["-chardev", f"file,id=console,path={own}/{CONSOLE_LOG},append=on", "-serial", "chardev:console"]
+    argv += [
+        "-daemonize",
+        "-pidfile",
+        f"{machine_directory}/pid",
+        "-qmp",
+        f"unix:{machine_directory}/monitor,server=on,wait=off",
+    ]
+    argv += [
+        "-chardev",
+        f"file,id=console,path={machine_directory}/{CONSOLE_LOG},append=on",
+        "-serial",
+        "chardev:console",
+    ]
     argv += ["-device", "virtio-rng-pci", "-device", "i6300esb"]
     # QEMU's writes stay in the host's page cache when it is killed, so it need not sync.
-    argv += ["-drive", f"id=system,if=none,file={own}/system.qcow2,cache=unsafe"]
+    argv += ["-drive", f"id=system,if=none,file={machine_directory}/system.qcow2,cache=unsafe"]
     argv += ["-device", "virtio-blk-pci,drive=system"]
     for disk in hardware.disks:
-        below = "failing" if _failure_mark(own, disk).exists() else "file"
+        below = "failing" if _failure_mark(machine_directory, disk).exists() else "file"
         errors = ",".join(
             f"inject-error.{index}.event=none,inject-error.{index}.iotype={kind}"
             for index, kind in enumerate(("read", "write", "write-zeroes", "discard"))  # a repair needs a flush
         )
-        argv += ["-blockdev", f"file,node-name={disk}-file,filename={disk_file(own, disk)},cache.no-flush=on"]
+        argv += [
+            "-blockdev",
+            f"file,node-name={disk}-file,filename={disk_file(machine_directory, disk)},cache.no-flush=on",
+        ]
         argv += ["-blockdev", f"blkdebug,node-name={disk}-failing,image={disk}-file,{errors}"]
         argv += ["-blockdev", f"raw,node-name={disk},file={disk}-{below}"]
         argv += ["-device", f"virtio-blk-pci,drive={disk},serial={disk},werror=report,rerror=report"]
     for network in machine.networks:
-        address = network.hardware_address(machine.host)
+        address = network.mac_address(machine.host)
         argv += ["-netdev", f"tap,id={network.name},ifname={machine.port(network)},script=no,downscript=no"]
         argv += ["-device", f"virtio-net-pci,netdev={network.name},mac={address},romfile="]
     return argv
 
 
-def slow_clock(directory: Path, hardware: Hardware) -> dict[str, str]:
+def slow_clock_environment(directory: Path, hardware: Hardware) -> dict[str, str]:
     """Return the environment variables that make a program use the clock of the lab's machines."""
     return {"LD_PRELOAD": str(directory / IMAGE_DIRECTORY / "slow-clock.so"), "QUORATE_LAB_SLOW": str(hardware.slow)}
 
 
-def skip_command(directory: Path) -> tuple[str, ...]:
+def skip_idle_command(directory: Path) -> tuple[str, ...]:
     """Return the command that advances the machines' clocks whenever the host is idle."""
     return ("env", _shared_time(directory), str(directory / IMAGE_DIRECTORY / "skip-idle-time"))
 
@@ -108,27 +127,27 @@ def skipped_s(directory: Path) -> float:
     return int.from_bytes(file.read_bytes(), sys.byteorder) / 1e9 if file.exists() else 0.0
 
 
-def disk_file(own: Path, disk: str) -> Path:
-    """Return the image file of a data disk. `own` is its machine's directory."""
-    return own / f"{disk}.img"
+def disk_file(machine_directory: Path, disk: str) -> Path:
+    """Return the image file of a data disk. `machine_directory` is its machine's directory."""
+    return machine_directory / f"{disk}.img"
 
 
-def set_failing(own: Path, disk: str, *, failing: bool, running: bool) -> None:
+def set_failing(machine_directory: Path, disk: str, *, failing: bool, running: bool) -> None:
     """Make every read and write of a data disk fail, even across reboots, or make the disk work again."""
-    mark = _failure_mark(own, disk)
+    mark = _failure_mark(machine_directory, disk)
     mark.touch() if failing else mark.unlink(missing_ok=True)
     if running:
         below = f"{disk}-{'failing' if failing else 'file'}"
-        qmp_command(own, "blockdev-reopen", options=[{"driver": "raw", "node-name": disk, "file": below}])
+        qmp_command(machine_directory, "blockdev-reopen", options=[{"driver": "raw", "node-name": disk, "file": below}])
 
 
-def qmp_command(own: Path, name: str, /, **arguments: object) -> dict[str, Any]:
-    """Send a QMP command to the machine whose directory is `own`, and return the result. Raises LabError."""
+def qmp_command(machine_directory: Path, name: str, /, **arguments: object) -> dict[str, Any]:
+    """Send a QMP command to the machine whose directory is `machine_directory`, and return the result. Raises LabError."""
     response: dict[str, Any] = {}
     try:
         with socket.socket(socket.AF_UNIX) as monitor, monitor.makefile() as lines:
             monitor.settimeout(MONITOR_TIMEOUT_S)
-            monitor.connect(str(own / "monitor"))
+            monitor.connect(str(machine_directory / "monitor"))
             for request in ({"execute": "qmp_capabilities"}, {"execute": name, "arguments": arguments}):
                 monitor.sendall(json.dumps(request).encode())
                 responses = (line for line in map(json.loads, lines) if "return" in line or "error" in line)
@@ -136,8 +155,10 @@ def qmp_command(own: Path, name: str, /, **arguments: object) -> dict[str, Any]:
     except OSError as problem:
         response = {"error": {"desc": problem}}
     if "error" in response:
-        problem_text, log = response["error"]["desc"], own / CONSOLE_LOG
-        raise LabError("lab_command_failed", command=name, machine=own.name, problem=problem_text, log=log)
+        problem_text, log = response["error"]["desc"], machine_directory / CONSOLE_LOG
+        raise LabError(
+            "lab_command_failed", command=name, machine=machine_directory.name, problem=problem_text, log=log
+        )
     return dict(response["return"])
 
 
@@ -145,8 +166,8 @@ def _shared_time(directory: Path) -> str:
     return f"QUORATE_LAB_SKIPPED={directory / _SKIPPED}"
 
 
-def _failure_mark(own: Path, disk: str) -> Path:
-    return own / f"{disk}.failing"
+def _failure_mark(machine_directory: Path, disk: str) -> Path:
+    return machine_directory / f"{disk}.failing"
 
 
 def _boot(image: Path, options: str) -> tuple[str, ...]:

@@ -39,7 +39,7 @@ PYTHON = "/usr/bin/python3" if Path("/usr/bin/python3").exists() else sys.execut
 _SERVE_AS_NODE = read_script(__file__, "serve-as-node", MACHINE_ENVIRONMENT=MACHINE_ENVIRONMENT)
 WEB_SERVER = (PYTHON, "-I", "-S", str(Path(__file__).with_name("web_server.py")))
 """The web server's argv, without its address and port."""
-PROCESS = b"web_server.py"
+SERVER_SCRIPT = b"web_server.py"
 MAX_CMDLINE_BYTES = 1 << 16
 """More than the length of any lab process's command line."""
 
@@ -89,15 +89,17 @@ class Scenario:
                     return output
         raise LabError("lab_silent", command=" ".join(argv), problems="; ".join(problems) or "no node is on")
 
-    def until(self, what: str, holds: Callable[[], bool], timeout_s: float = 30.0, *, eager: bool = False) -> None:
-        """Poll until `holds` returns True. Raise LabError after `timeout_s` seconds.
+    def wait_until(
+        self, what: str, predicate: Callable[[], bool], timeout_s: float = 30.0, *, eager: bool = False
+    ) -> None:
+        """Poll until `predicate` returns True. Raise LabError after `timeout_s` seconds.
 
         With `eager`, poll more often, for benchmarks.
         """
         deadline_s = time.monotonic() + timeout_s
         while True:
             began_s = time.monotonic()
-            if holds():
+            if predicate():
                 return
             now_s = time.monotonic()
             if now_s > deadline_s:
@@ -109,11 +111,11 @@ class Scenario:
 
     def bring_up(self) -> None:
         """Form the cluster, join the other nodes, and wait until every node votes."""
-        self.lab.recipe(self.say, PROGRAM).bring_up()
+        self.lab.bootstrap(self.say, PROGRAM).bring_up()
         count = self.voters
-        self.until(f"{count} voters are up", lambda: self.all_vote(count), 60.0)
+        self.wait_until(f"{count} voters are up", lambda: self.has_voters_up(count), 60.0)
 
-    def forget_failures(self) -> None:
+    def reset_failures(self) -> None:
         """Reset the failure counts of all nodes, as an operator does after a drill. Raises LabError.
 
         A lab uses the shipped defaults, so a node's third failure within an hour would quarantine it.
@@ -133,7 +135,7 @@ class Scenario:
         """Return the number of voters in a healthy cluster: the nodes plus the quorum resource, at most seven."""
         return min(MAX_VOTERS, len(self.lab.plan.node_machines) + (self.lab.plan.quorum == "directory"))
 
-    def all_vote(self, count: int) -> bool:
+    def has_voters_up(self, count: int) -> bool:
         """Return True if exactly `count` voters are up, and no node waits to be admitted."""
         try:
             status = self.cli_json("status")
@@ -184,15 +186,15 @@ class Scenario:
 
     def wait_online(self, since_s: float, timeout_s: float = 20.0) -> None:
         """Wait until a node reports that the group came online after `since_s`."""
-        self.until(
+        self.wait_until(
             "the group is online again",
-            lambda: any(e.event == "group online" for e in failover_phases.read(self.lab.directory, since_s)),
+            lambda: any(e.event == "group online" for e in failover_phases.read_logs(self.lab.directory, since_s)),
             timeout_s,
         )
 
-    def answering(self) -> str:
+    def serving_node(self) -> str:
         """Return the name of the node that served the last probe, or "" if that probe failed."""
-        probes = outages.read(self.record_path)
+        probes = outages.read_probes(self.record_path)
         return probes[-1].node if probes and probes[-1].ok else ""
 
     def measure_outage(self, began_s: float, settle_s: float = 0.4) -> StepResult:
@@ -201,16 +203,16 @@ class Scenario:
         Waits `settle_s` first, so that the record is complete.
         """
         time.sleep(settle_s)
-        probes = outages.between(outages.read(self.record_path), began_s * 1000 - 100, boot_time_s() * 1000)
-        found = [outage for outage in outages.outages(probes) if outage.is_certain]
+        probes = outages.between(outages.read_probes(self.record_path), began_s * 1000 - 100, boot_time_s() * 1000)
+        found = [outage for outage in outages.find_outages(probes) if outage.is_certain]
         longest = max(found, key=lambda outage: outage.length_ms, default=None)
-        entries = failover_phases.read(self.lab.directory, began_s)
+        entries = failover_phases.read_logs(self.lab.directory, began_s)
         ok = [probe for probe in probes if probe.ok]
         return StepResult(
             outage_ms=longest.length_ms if longest is not None else 0.0,
             node_before=ok[0].node if ok else "",
             node_after=ok[-1].node if ok else "",
-            phases=failover_phases.phases(entries, GROUP, began_s),
+            phases=failover_phases.measure_phases(entries, GROUP, began_s),
         )
 
     def server_pid(self, machine: Machine) -> int:
@@ -235,10 +237,10 @@ def prefer_own_programs() -> None:
 
 def is_web_server(command_line: bytes) -> bool:
     """Return True for the web server of a lab, but not for the process that starts it."""
-    if PROCESS not in command_line:
+    if SERVER_SCRIPT not in command_line:
         return False
     argv = command_line.split(b"\0")
-    return b"-S" in argv and any(word.endswith(PROCESS) for word in argv)
+    return b"-S" in argv and any(word.endswith(SERVER_SCRIPT) for word in argv)
 
 
 def group_processes(lab: Lab, machine: Machine, is_of_group: Callable[[bytes], bool] = is_web_server) -> list[int]:

@@ -21,7 +21,7 @@ from quorate.lab.plan import LEDGER_FILE, LabError, Machine
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 
-POINT: Final = "/run/disks"
+DEVICE_DIRECTORY: Final = "/run/disks"
 """The directory in which every machine sees the disks by name."""
 SIZE_BYTES: Final = 512 << 20
 """The size of a disk. The image is sparse."""
@@ -30,9 +30,9 @@ COMMAND_TIMEOUT_S: Final = 60.0
 _SHOW: Final = read_script(__file__, "show-disk")
 
 
-def path(disk: str) -> str:
+def disk_path(disk: str) -> str:
     """Return the path of a disk on every machine."""
-    return f"{POINT}/{disk}"
+    return f"{DEVICE_DIRECTORY}/{disk}"
 
 
 class SharedDisks:
@@ -57,7 +57,7 @@ class SharedDisks:
         for disk, image in self._images.items():
             device = devices[disk] = _run("losetup", "--find", "--show", str(image))
             number = file_systems.device_number(device)
-            argv = shell_command(_SHOW, path(disk), device, str(os.major(number)), str(os.minor(number)))
+            argv = shell_command(_SHOW, disk_path(disk), device, str(os.major(number)), str(os.minor(number)))
             done = backends.run(
                 self.lab.backend, self.lab.machine(machine), argv, timeout_s=COMMAND_TIMEOUT_S, capture=True
             )
@@ -90,7 +90,7 @@ class SharedDisks:
     def _stop_writes(self, target: Machine) -> None:
         for device in self._devices[target.name].values():
             if not file_systems.is_released(device):
-                with machine_disk.opened(device) as top:
+                with machine_disk.open_root(device) as top:
                     file_systems.shut_down_at(top)
             file_systems.flush_device(device, file_systems.device_number(device))
 

@@ -13,11 +13,11 @@ import subprocess
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final
 
-from quorate.lab.backends import Cut, error_text
+from quorate.lab.backends import Partition, error_text
 from quorate.lab.plan import LabError, Machine, Network
 from quorate.runtime.shell_scripts import read_script, shell_command
 
-Inside = Callable[[Sequence[str]], list[str]]
+CommandWrapper = Callable[[Sequence[str]], list[str]]
 """Wraps a command so that it runs in a machine's network namespace."""
 
 _RULES: Final = """
@@ -36,7 +36,7 @@ _SKIP_DAD: Final = read_script(__file__, "skip-dad")
 class Switch:
     """Controls the switch of one lab. `inside` wraps commands to run in its namespace."""
 
-    def __init__(self, inside: Inside) -> None:
+    def __init__(self, inside: CommandWrapper) -> None:
         self._inside = inside
 
     def build(self, networks: Iterable[Network]) -> None:
@@ -50,14 +50,14 @@ class Switch:
         self._ip(lines)
         _execute(self._inside(["nft", "-f", "-"]), _RULES)
 
-    def connect(self, machine: Machine, pid: int, there: Inside) -> None:
+    def connect(self, machine: Machine, pid: int, there: CommandWrapper) -> None:
         """Create a machine's ports, set its addresses, and connect it to the bridges.
 
         `pid` is the PID of the machine's init process.
         """
         self._ip(
             f"link add name {machine.port(network)} type veth"
-            f" peer name {network.interface} address {network.hardware_address(machine.host)} netns {pid}"
+            f" peer name {network.interface} address {network.mac_address(machine.host)} netns {pid}"
             for network in machine.networks
         )
         # Skip duplicate address detection for link-local addresses, which would delay a new machine by seconds.
@@ -88,9 +88,12 @@ class Switch:
         """Delete the machine's ports, even if its namespace no longer exists."""
         self._ip((f"link del dev {machine.port(network)}" for network in machine.networks), force=True)
 
-    def cut(self, cuts: Iterable[Cut]) -> None:
+    def cut(self, partitions: Iterable[Partition]) -> None:
         """Drop all frames on these links from now on."""
-        elements = ", ".join(f'"{cut.sender}-{cut.network}" . "{cut.receiver}-{cut.network}"' for cut in cuts)
+        elements = ", ".join(
+            f'"{partition.sender}-{partition.network}" . "{partition.receiver}-{partition.network}"'
+            for partition in partitions
+        )
         if elements:
             _execute(self._inside(["nft", "-f", "-"]), f"add element bridge lab cut {{ {elements} }}\n")
 
@@ -98,7 +101,7 @@ class Switch:
         """Remove all partitions."""
         _execute(self._inside(["nft", "flush", "set", "bridge", "lab", "cut"]))
 
-    def cuts(self) -> list[Cut]:
+    def partitions(self) -> list[Partition]:
         """Return all current partitions, as the kernel reports them."""
         ruleset = json.loads(_execute(self._inside(["nft", "-j", "list", "set", "bridge", "lab", "cut"])))
         pairs = [
@@ -110,8 +113,8 @@ class Switch:
         found = []
         for port_in, port_out in pairs:
             sender, _, network = port_in.rpartition("-")
-            found.append(Cut(sender, port_out.rpartition("-")[0], network))
-        return sorted(found, key=lambda cut: (cut.network, cut.sender, cut.receiver))
+            found.append(Partition(sender, port_out.rpartition("-")[0], network))
+        return sorted(found, key=lambda partition: (partition.network, partition.sender, partition.receiver))
 
     def _ip(self, lines: Iterable[str], *, force: bool = False) -> None:
         argv = ["ip", *(["-force"] if force else []), "-batch", "-"]

@@ -43,7 +43,7 @@ def create_root(machine: str, directory: Path) -> Path:
 
     Call this in the machine's mount namespace, where /run is already empty.
     """
-    disk, root = machine_disk.POINT, Path("/run/lab/root")
+    disk, root = machine_disk.MOUNT_POINT, Path("/run/lab/root")
     machine_disk.mount(directory)
     new = not (disk / "files").exists()
     for made in (root, disk / "files", disk / "work"):
@@ -127,10 +127,10 @@ def _install(machine: str, root: Path, *, with_quorate: bool) -> None:
         version.parent.mkdir(exist_ok=True)
         version.unlink(missing_ok=True)
         version.symlink_to(sys.prefix)
-        _let_all_users_reach(root, {SOURCE, Path(sys.prefix), Path(sys.base_prefix)})
+        _make_accessible(root, {SOURCE, Path(sys.prefix), Path(sys.base_prefix)})
 
 
-def _let_all_users_reach(root: Path, directories: set[Path]) -> None:
+def _make_accessible(root: Path, directories: set[Path]) -> None:
     """Make these directories accessible to all users, like an installed package.
 
     On the host, they may be under root's home directory. Only the machine's own files are changed.

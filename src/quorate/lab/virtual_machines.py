@@ -22,7 +22,7 @@ from quorate.client.endpoints import DEFAULT_PORT
 from quorate.lab import backends, qemu, systemd_machine
 from quorate.lab.backends import error_text, role_of
 from quorate.lab.ledger import Process
-from quorate.lab.namespaces import BOOT_TIMEOUT_S, Namespaces, in_group
+from quorate.lab.namespaces import BOOT_TIMEOUT_S, Namespaces, in_cgroup
 from quorate.lab.plan import (
     CLIENT,
     CLIENT_NETWORK,
@@ -66,17 +66,17 @@ class VirtualMachines(Namespaces):
         if not machine.number:
             super().power_on(machine)
             if machine == self._client and self._hardware.is_emulated:  # the client runs as long as the lab
-                backends.start(self, machine, qemu.skip_command(self._directory), self._directory / "clock.log")
+                backends.start(self, machine, qemu.skip_idle_command(self._directory), self._directory / "clock.log")
             return
         own = self._directory / machine.name
         if not own.exists():
             self._make_disks(machine)
-        self._create_cgroups(self._group_of(machine))
+        self._create_cgroups(self._cgroup_of(machine))
         self._close_ssh(machine)
         options = [f"systemd.mask={systemd_machine.UNIT}"] if bare else []
         argv = qemu.command(self._directory, machine, self._hardware, options, datetime.now(UTC).timestamp())
-        switch = str(self._first(self._switch_machine).pid)
-        self._on_computer(machine, in_group(self._group_of(machine), ("nsenter", "-t", switch, "--net", *argv)))
+        switch = str(self._init_process(self._switch_machine).pid)
+        self._on_host(machine, in_cgroup(self._cgroup_of(machine), ("nsenter", "-t", switch, "--net", *argv)))
         self._ledger.record_process(machine.name, Process.of(int((own / "pid").read_text())))
         self._switch.plug(machine)
 
@@ -101,7 +101,7 @@ class VirtualMachines(Namespaces):
     def power_off(self, machine: Machine) -> None:
         """Kill QEMU. The machine loses whatever its kernel has not written to disk."""
         self._require_node(machine)
-        self._first(machine).kill()
+        self._init_process(machine).kill()
         self._close_ssh(machine)
 
     @override
@@ -115,7 +115,7 @@ class VirtualMachines(Namespaces):
     def freeze(self, machine: Machine) -> None:
         """Pause the machine as a hypervisor does: its clocks stop too, and packets to it are lost."""
         self._require_node(machine)
-        self._first(machine)
+        self._init_process(machine)
         qemu.qmp_command(self._directory / machine.name, "stop")
         self._switch.unplug(machine)
 
@@ -133,7 +133,7 @@ class VirtualMachines(Namespaces):
         """Return a command that runs `argv` on the machine, as root."""
         if not machine.number:
             return super().command(machine, argv)
-        self._first(machine)
+        self._init_process(machine)
         if self.is_frozen(machine):
             raise LabError("machine_frozen", machine=machine.name)
         terminal = ("-t",) if os.isatty(0) and os.isatty(1) else ()
@@ -142,7 +142,7 @@ class VirtualMachines(Namespaces):
     @override
     def environment(self, machine: Machine) -> dict[str, str]:
         """Return the environment for commands. On the client, it slows the clock to match the nodes."""
-        slow = qemu.slow_clock(self._directory, self._hardware) if machine == self._client else {}
+        slow = qemu.slow_clock_environment(self._directory, self._hardware) if machine == self._client else {}
         return super().environment(machine) | slow
 
     @override
@@ -182,7 +182,7 @@ class VirtualMachines(Namespaces):
             rule = ("netem", "delay", f"{delay_ms}ms", "loss", f"{loss_percent}%")
             self._on_machine(machine, "tc", "qdisc", "replace", "dev", network.interface, "root", *rule)
 
-    def share_profile(self, machine: Machine) -> None:
+    def copy_client_context(self, machine: Machine) -> None:
         """Copy root's client context from a node to the client, where commands are fast because not emulated."""
         place = f"quorate/profiles/{safe_file_name(self._plan.name)}"
         text = "".join(self._on_machine(machine, "cat", f"/root/.config/{place}/profile.json"))
@@ -201,7 +201,7 @@ class VirtualMachines(Namespaces):
         own, below = self._directory / machine.name, self._directory / IMAGE_DIRECTORY / "system.qcow2"
         own.mkdir()
         argv = ("qemu-img", "create", "-f", "qcow2", "-F", "qcow2", "-b", str(below), str(own / "system.qcow2"))
-        self._on_computer(machine, argv)
+        self._on_host(machine, argv)
         for disk, size_mib in zip(self._hardware.disks, self._hardware.disks_mib, strict=True):
             with qemu.disk_file(own, disk).open("wb") as file:
                 file.truncate(size_mib << 20)
@@ -227,7 +227,7 @@ class VirtualMachines(Namespaces):
         command, log = " ".join(argv), self._log(machine)
         raise LabError("lab_command_failed", command=command, machine=machine.name, problem=problem, log=log)
 
-    def _on_computer(self, machine: Machine, argv: Sequence[str]) -> None:
+    def _on_host(self, machine: Machine, argv: Sequence[str]) -> None:
         done = subprocess.run(argv, capture_output=True, text=True, check=False, stdin=subprocess.DEVNULL)
         if done.returncode:
             raise self._not_started(machine, error_text(done))

@@ -34,6 +34,8 @@ def owner(scenario: Scenario) -> str:
 def check_rows(scenario: Scenario, rows: str, backups: int = 0) -> None:
     """Wait until all replicas count and have these rows, and until there are so many backups."""
     FaultInjector(scenario, "db", random.Random(1)).wait_for_replicas()
-    scenario.until(f"all have {rows}", lambda: all(sql(scenario, node, ROWS) == rows for node in NODES), 120)
+    scenario.wait_until(f"all have {rows}", lambda: all(sql(scenario, node, ROWS) == rows for node in NODES), 120)
     words = ("postgresql", "backup", "--list", "db", "--json")
-    scenario.until(f"{backups} backups", lambda: len(json.loads(scenario.cli(1, *words))["backups"]) >= backups, 120)
+    scenario.wait_until(
+        f"{backups} backups", lambda: len(json.loads(scenario.cli(1, *words))["backups"]) >= backups, 120
+    )

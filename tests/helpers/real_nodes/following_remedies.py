@@ -45,7 +45,7 @@ def execute(cluster: Cluster, asked: str, command: Command) -> str:
     """Run a proposed command. Fail if it is refused. A node starts in the background, and all others end."""
     line, machine = (*PROGRAM, *shlex.split(command.words)), cluster.lab.machine(command.node or asked)
     if command.words == "node run":
-        backends.start(cluster.lab.backend, machine, line, cluster.lab.recipe(lambda _: None).log(machine))
+        backends.start(cluster.lab.backend, machine, line, cluster.lab.bootstrap(lambda _: None).log_path(machine))
         return ""
     done = backends.run(cluster.lab.backend, machine, line, timeout_s=TIMEOUT_S, capture=True)
     is_without_data = command.words == "status"  # a node without the database answers only with its problems

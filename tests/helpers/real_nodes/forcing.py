@@ -78,4 +78,4 @@ def force_as_told(lab: Lab, *, asked: int, on: int) -> None:
     print(done.stderr, done.stdout)
     assert done.returncode == 0
     assert re.search(r"after \d{4}-.* are lost", done.stderr)
-    lab.recipe(lambda _: None, PROGRAM).run(lab.machine(on))
+    lab.bootstrap(lambda _: None, PROGRAM).run(lab.machine(on))

@@ -18,7 +18,7 @@ from real_nodes.logs_of_failed_tests import ends_of_logs
 
 from quorate.adapters.etcd.program import BINARY_ENVIRONMENT, find_binary
 from quorate.lab import backends
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import DIRECTORY_ENVIRONMENT
 from quorate.lab.scenario import PROGRAM, Scenario
 from quorate.node.config.paths import FilePaths
@@ -49,7 +49,7 @@ def lab_directory() -> Iterator[Path]:
                 print(f"--- {heading}\n{lines}")
             raise
         finally:
-            clear(directory)
+            destroy_lab(directory)
 
 
 @contextlib.contextmanager

@@ -159,7 +159,7 @@ Fault = Callable[[WrittenDisk, int], tuple[Callable[[], object], Callable[[], ob
 _FAULTS: dict[str, Fault] = {
     "power": lambda disk, n: (lambda: disk.lab.power_off(n), lambda: disk.lab.power_on(n)),
     "cut": lambda disk, n: (
-        lambda: [disk.lab.cut(n, other, networks=("a", "b")) for other in (3 - n, 3)],
+        lambda: [disk.lab.partition(n, other, networks=("a", "b")) for other in (3 - n, 3)],
         disk.lab.heal,
     ),
     "pause": lambda disk, n: (lambda: disk.lab.freeze(n), lambda: disk.lab.unfreeze(n)),

@@ -95,7 +95,7 @@ def three_machines() -> Cluster:
 @contextlib.contextmanager
 def _voting(name: str, count: int, *, console: bool = False) -> Iterator[Lab]:
     with on_loopback(name, count, console=console) as lab:
-        lab.recipe(lambda _: None, PROGRAM).bring_up()
+        lab.bootstrap(lambda _: None, PROGRAM).bring_up()
         yield lab
 
 
@@ -110,7 +110,7 @@ def _reset_lab(lab: Lab) -> Lab:
     """Wait until every node votes, and delete the groups and failures of the last file."""
     names = [machine.name for machine in lab.plan.node_machines]
     until("all nodes vote", lambda: _voters(lab) == names, TIMEOUT_S)
-    Scenario(lab, print).forget_failures()
+    Scenario(lab, print).reset_failures()
     for group in json.loads(quorate_output(lab, 1, "group", "list", "--json"))["groups"]:
         quorate_output(lab, 1, "group", "delete", "--stop", group["name"], "--yes")
     return lab

@@ -101,7 +101,7 @@ def frozen_by_a_silence(lab: Lab, pids: Collection[int], at_least_s: float = 0.0
     """Silence all networks during this context, which begins when these processes are frozen. They must go on."""
     assert pids
     assert all(map(can_run, pids))
-    began_s = lab.silence()
+    began_s = lab.partition_all()
     try:
         until("the processes are frozen", lambda: not any(map(can_run, pids)))
         yield

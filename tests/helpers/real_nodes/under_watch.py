@@ -82,13 +82,13 @@ class Cluster:
 
     def owners_since(self, since_s: float) -> list[str]:
         """Return the nodes that reported the group online since then, in this order."""
-        entries = failover_phases.read(self.lab.directory, since_s)
+        entries = failover_phases.read_logs(self.lab.directory, since_s)
         return [e.machine for e in entries if e.event == "group online" and e.fields.get("group_name") == GROUP]
 
     def until_answering(self, *nodes: str) -> str:
         """Wait until one of these nodes answers the prober. Return that node."""
-        until(f"{GROUP} answers from {nodes}", lambda: self.scenario.answering() in nodes)
-        return self.scenario.answering()
+        until(f"{GROUP} answers from {nodes}", lambda: self.scenario.serving_node() in nodes)
+        return self.scenario.serving_node()
 
     def is_active_on(self, node: str) -> bool:
         """Return True if a process of the group can run on that machine."""
@@ -111,8 +111,8 @@ class Cluster:
 
     def assert_no_interruption(self, began_s: float) -> None:
         """Check that no client had to wait since then, and that no probe failed."""
-        probes = outages.between(outages.read(self.scenario.record_path), began_s * 1000, boot_time_s() * 1000)
-        assert outages.outages(probes, INTERRUPTION_MS) == []
+        probes = outages.between(outages.read_probes(self.scenario.record_path), began_s * 1000, boot_time_s() * 1000)
+        assert outages.find_outages(probes, INTERRUPTION_MS) == []
         assert {probe.result for probe in probes} == {"ok"}
 
     def lease(self, node: str) -> Lease:
@@ -157,7 +157,7 @@ class Cluster:
 
     def run_node(self, node: str) -> None:
         """Start the node as its administrator would."""
-        self.lab.recipe(lambda _: None, PROGRAM).run(self.lab.machine(node))
+        self.lab.bootstrap(lambda _: None, PROGRAM).run(self.lab.machine(node))
 
     def until_complete(self) -> None:
         """Wait until every node is up, votes and has a lease. Start the nodes that do not run, or stop meanwhile."""
@@ -189,7 +189,7 @@ class Cluster:
         assert isinstance(store, dict)
         assert isinstance(nodes, list)
         if any(node["failures"] for node in nodes):
-            self.scenario.forget_failures()  # those of one test must not put a node into quarantine in the next one
+            self.scenario.reset_failures()  # those of one test must not put a node into quarantine in the next one
         if len(store["voters_up"]) != len(nodes) or any(node["state"] != "up" for node in nodes):
             return False
         # After a start of all nodes, the database still lists their former incarnations as up.

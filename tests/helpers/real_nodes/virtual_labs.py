@@ -36,7 +36,7 @@ WATCHDOG = 'watchdog = "/dev/watchdog0"'
 
 
 class Machines:
-    """The machines of a lab, by their numbers. `lab` has the faults: `power_off`, `cut`, `freeze` and the others."""
+    """The machines of a lab, by their numbers. `lab` has the faults: `power_off`, `partition`, `freeze` and the others."""
 
     def __init__(self, lab: Lab) -> None:
         self.lab = lab
@@ -116,7 +116,7 @@ class Machines:
         """Make a cluster of the first machines, and wait until they are up. `settings` are lines for node.toml."""
         assert nodes > 1, "the API of a single node does not listen on the network control"
         self.nodes = tuple(range(1, nodes + 1))
-        replace(self.lab.recipe(lambda _: None), settings=tuple(settings)).bring_up(nodes)
+        replace(self.lab.bootstrap(lambda _: None), settings=tuple(settings)).bring_up(nodes)
         self.until_complete(voters=3 if nodes == 3 else 1)
         self.run(CLIENT, "quorate node list")  # without an endpoint, as the manual says
         for number in self.nodes:
@@ -152,7 +152,7 @@ class Machines:
 
     def change_without(self, number: int, text: str) -> None:
         """Cut two nodes apart, and make a change that only the other node and the quorum storage have."""
-        self.lab.cut(1, 2)
+        self.lab.partition(1, 2)
         words = ("cluster", "set", f"description={text}")
         self.until("the change is accepted", lambda: self.try_quorate(*words, on=3 - number).returncode == 0)
 
@@ -210,7 +210,7 @@ class Machines:
         subprocess.run(self.lab.virtual.network_command(switch, words), check=True)
 
     def set_link(self, number: int, network: str, *, up: bool) -> None:
-        """Pull or plug a cable. Other than with `lab.cut`, the machine sees that the link is lost."""
+        """Pull or plug a cable. Other than with `lab.partition`, the machine sees that the link is lost."""
         qemu.qmp_command(self.lab.directory / self.lab.machine(number).name, "set_link", name=network, up=up)
 
 

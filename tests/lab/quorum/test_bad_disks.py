@@ -38,7 +38,7 @@ TIMEOUT_S = 30.0
 def lab() -> Iterator[Lab]:
     """Three nodes. The database member of node3 has its own file system."""
     with on_loopback("d-disks", 3) as made:
-        recipe = made.recipe(lambda _: None, PROGRAM)
+        recipe = made.bootstrap(lambda _: None, PROGRAM)
         one, two, three = made.plan.node_machines
         recipe.create(one)
         recipe.run(one)

@@ -44,12 +44,12 @@ def test_force_quorum_starts_one_node_without_the_other_and_the_quorum_storage()
         two.cli(1, "group", "create", "last-acknowledged")
         lab.power_off(1)
         lab.power_on(1, program=None)
-        lab.storage(1, available=False)
+        lab.set_storage(1, available=False)
         words = ("--force-quorum", "--without", "node2", "--without", "quorum", "--cluster", "d-forced2")
         status, said = start(two, *words)
         assert status == 0, said
-        lab.recipe(lambda _: None, PROGRAM).run(lab.machine(1))
-        two.until("node1 is up alone", lambda: two.all_vote(1), 60.0)
+        lab.bootstrap(lambda _: None, PROGRAM).run(lab.machine(1))
+        two.wait_until("node1 is up alone", lambda: two.has_voters_up(1), 60.0)
         assert "last-acknowledged" in str(two.cli_json("group", "list"))
         assert two.cli_json("quorum", "show")["model"] == "node_majority"
 
@@ -62,22 +62,22 @@ def test_force_quorum_with_a_light_witness_is_refused_without_its_record() -> No
     with namespaced("d-forced3", 2, quorum="share") as two:
         lab = two.lab
         lab.power_off(1)
-        two.until("node2 goes on alone", lambda: two.all_vote(1))
+        two.wait_until("node2 goes on alone", lambda: two.has_voters_up(1))
         two.cli(2, "group", "create", "lost-with-node2")
         lab.power_off(2)
         lab.power_on(1, program=None)
-        lab.storage(1, available=False)
+        lab.set_storage(1, available=False)
         words = ("--force-quorum", "--without", "node2", "--cluster", "d-forced3")
         status, said = start(two, *words)
         assert (status, "light_witness" in said) == (2, True), said
-        lab.storage(1, available=True)
+        lab.set_storage(1, available=True)
         status, said = start(two, *words)
         assert status == 0, said
         status, said = start(two, *words)  # as after an interruption: the command continues where it stopped
         assert status == 0, said
         lab.power_on(2, PROGRAM)  # the record named this node before
-        lab.recipe(lambda _: None, PROGRAM).run(lab.machine(1))
-        two.until("both vote", lambda: two.all_vote(2), 60.0)
+        lab.bootstrap(lambda _: None, PROGRAM).run(lab.machine(1))
+        two.wait_until("both vote", lambda: two.has_voters_up(2), 60.0)
         assert two.cli_json("quorum", "show")["model"] == "light_witness"
         for node in (1, 2):
             assert "lost-with-node2" not in two.cli(node, "group", "list")
@@ -91,7 +91,7 @@ def test_lost_nodes_that_have_formed_their_own_cluster_give_it_up_when_they_meet
         three.create_group(failback=False)
         lab.power_off(1)
         lab.power_on(1, program=None)
-        lab.cut(1, "others")
+        lab.partition(1, "others")
         words = ("--force-quorum", "--without", "node2", "--without", "node3", "--cluster", lab.plan.name)
         status, said = start(three, *words)
         assert status == 0, said
@@ -99,10 +99,10 @@ def test_lost_nodes_that_have_formed_their_own_cluster_give_it_up_when_they_meet
             three.cli(2, "group", "move", GROUP, "--to", node, "--wait")
         three.cli(2, "group", "create", "abandoned")
         cluster.run_node("node1")
-        three.until("node1 runs the group, too", lambda: cluster.is_active_on("node1"), 60.0)
+        three.wait_until("node1 runs the group, too", lambda: cluster.is_active_on("node1"), 60.0)
         lab.heal()
         cluster.until_ended("node2")
-        three.until("all three vote", lambda: three.all_vote(3), 60.0)
+        three.wait_until("all three vote", lambda: three.has_voters_up(3), 60.0)
         for node in ("node3", "node2"):
             assert "abandoned" not in three.cli(node, "group", "list")
             three.cli(1, "group", "move", GROUP, "--to", node, "--wait")
@@ -131,16 +131,16 @@ def test_force_quorum_keeps_the_last_acknowledged_change_and_lost_nodes_rejoin(t
         assert (status, code in said) == (2, True), said
     status, said = start(three, *forced)
     assert status == 0, said
-    lab.recipe(lambda _: None, PROGRAM).run(lab.machine(1))
-    three.until("node1 is up alone", lambda: voters_up(lab) == ["node1"], 60.0)
+    lab.bootstrap(lambda _: None, PROGRAM).run(lab.machine(1))
+    three.wait_until("node1 is up alone", lambda: voters_up(lab) == ["node1"], 60.0)
     assert "last-acknowledged" in str(three.cli_json("group", "list"))
     shown = three.cli_json("quorum", "show")
     assert (shown["forced"], shown["needed"]) == (True, 1)
     assert is_said_to_be_forced(three)
     for node in (2, 3):
         lab.power_on(node, program=PROGRAM)
-    three.until("all three vote", lambda: three.all_vote(3), 60.0)
-    three.until("nothing is forced any more", lambda: not is_said_to_be_forced(three), 20.0)
+    three.wait_until("all three vote", lambda: three.has_voters_up(3), 60.0)
+    three.wait_until("nothing is forced any more", lambda: not is_said_to_be_forced(three), 20.0)
     for node in (2, 3):
         kept = sorted(path.name for path in (seen_from_here(lab, node) / "store").iterdir())
         assert kept == [f"node-{node}", f"node-{node}.retired-1"]
@@ -158,26 +158,26 @@ def test_node_with_prevent_quorum_joins_a_cluster_but_never_forms_one(three: Sce
     for node in (2, 3):  # these two would be a majority
         lab.power_on(node, program=None)
         line = (*PROGRAM, "node", "run", "--prevent-quorum")
-        backends.start(lab.backend, lab.machine(node), line, lab.recipe(lambda _: None).log(lab.machine(node)))
+        backends.start(lab.backend, lab.machine(node), line, lab.bootstrap(lambda _: None).log_path(lab.machine(node)))
 
     def waiting() -> set[str]:
-        entries = failover_phases.read(lab.directory, began_s)
+        entries = failover_phases.read_logs(lab.directory, began_s)
         return {entry.machine for entry in entries if "--prevent-quorum" in str(entry.fields.get("detail"))}
 
     def hear(nodes: str) -> bool:
         text = f"the etcd member of {nodes} does not run, or has no majority"
         return all(text in quorate(lab, node, "status", "--json").stdout for node in (2, 3))
 
-    three.until("both have decided to wait", lambda: waiting() == {"node2", "node3"})
-    three.until("they hear each other", lambda: hear("node2, node3"))
+    three.wait_until("both have decided to wait", lambda: waiting() == {"node2", "node3"})
+    three.wait_until("they hear each other", lambda: hear("node2, node3"))
     assert not any(_runs(lab, node, "etcd") for node in (2, 3))
     lab.power_on(1, program=PROGRAM)
-    three.until("node1 has started its member", lambda: _runs(lab, 1, "etcd"))
-    three.until("they hear node1", lambda: hear("node1, node2, node3"))
+    three.wait_until("node1 has started its member", lambda: _runs(lab, 1, "etcd"))
+    three.wait_until("they hear node1", lambda: hear("node1, node2, node3"))
     assert not any(_runs(lab, node, "etcd") for node in (2, 3)), "one vote of three is no active cluster"
     lab.power_off(3)
     lab.power_on(3, program=PROGRAM)
-    three.until("all three vote", lambda: three.all_vote(3), 60.0)
+    three.wait_until("all three vote", lambda: three.has_voters_up(3), 60.0)
     assert json.loads(three.cli(2, "quorum", "show", "--json"))["prevented"]
 
 

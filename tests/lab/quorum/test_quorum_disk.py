@@ -24,7 +24,7 @@ from quorate.adapters.file_systems import is_released
 from quorate.adapters.scsi.reservations import Reservations
 from quorate.lab import backends
 from quorate.lab.scenario import PROGRAM, Scenario
-from quorate.lab.shared_disks import SharedDisks, path
+from quorate.lab.shared_disks import SharedDisks, disk_path
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.timeout(300), pytest.mark.needs("iscsi", "procps")]
 
@@ -50,7 +50,7 @@ class Cluster:
         return int(shown(self.lab, "quorum", "show", on=on).get("holder", "").removeprefix("node") or 0)
 
     def mounted_on(self) -> list[int]:
-        return [number for number in (1, 2) if not is_released(self.run(number, "readlink", path(DISK)))]
+        return [number for number in (1, 2) if not is_released(self.run(number, "readlink", disk_path(DISK)))]
 
     def process(self, number: int, pattern: str) -> int:
         """Return the id that the only process with this command line has on its machine."""
@@ -74,7 +74,9 @@ def cluster() -> Iterator[Cluster]:
         with scsi_driver(driver) as observer, namespaced("q-disk", 2) as scenario:
             scenario.allow_repeated_failures()  # the same nodes fail many times within minutes
             made = Cluster(scenario, observer)
-            quorate_output(made.lab, 1, "quorum", "set", "node_and_disk_majority", "--device", path(DISK), "--wait")
+            quorate_output(
+                made.lab, 1, "quorum", "set", "node_and_disk_majority", "--device", disk_path(DISK), "--wait"
+            )
             made.wait_for_all_votes()
             yield made
 

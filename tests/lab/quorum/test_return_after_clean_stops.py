@@ -83,9 +83,9 @@ def test_first_of_three_goes_on_alone_and_the_last_voter_returns_behind_a_partit
         start(lab, 2)  # it knows only node3 as a voter
         until_voting(lab, 1, 2)
         lab.power_on(3, program=None)
-        lab.cut(3, "others")
+        lab.partition(3, "others")
         line = (*PROGRAM, "node", "run", "--prevent-quorum")
-        backends.start(lab.backend, lab.machine(3), line, lab.recipe(lambda _: None).log(lab.machine(3)))
+        backends.start(lab.backend, lab.machine(3), line, lab.bootstrap(lambda _: None).log_path(lab.machine(3)))
         until_status_says(lab, 3, "The node has no lease")
         cluster.until_cluster_had_its_chance("node1", "node2")
         assert not cluster.is_active_on("node3")
@@ -125,7 +125,7 @@ def test_first_of_two_goes_on_without_a_vote_and_the_last_voter_rejoins(quorum: 
         began_s = boot_time_s()
         lab.power_on(2, program=None)
         if quorum:
-            lab.cut(2, "others")
+            lab.partition(2, "others")
         cluster.run_node("node2")
         if quorum:  # the record of the witness names node1
             until_status_says(lab, 2, "Or continue without node1")
@@ -144,7 +144,7 @@ def test_first_of_two_needs_no_command_with_the_quorum_storage_and_one_without_i
         check_changes(lab, 1, 1, 2)
         shut_down(lab, 1)
         lab.power_on(2, program=None)
-        lab.storage(2, available=False)
+        lab.set_storage(2, available=False)
         Cluster(two).run_node("node2")
         force_as_told(lab, asked=2, on=2)
         until_voting(lab, 2)

@@ -50,7 +50,7 @@ def voters_up(scenario: Scenario) -> int:
 def test_node_with_newer_data_reports_that_the_quorum_storage_went_back(two: Scenario) -> None:
     shared = two.lab.directory / SHARED_DIRECTORY
     two.lab.power_off(2)
-    two.until("node2 is missed", lambda: voters_up(two) == 2)
+    two.wait_until("node2 is missed", lambda: voters_up(two) == 2)
     older = shared.with_name("older")
     shutil.copytree(shared, older)
     for number in range(12):
@@ -61,16 +61,16 @@ def test_node_with_newer_data_reports_that_the_quorum_storage_went_back(two: Sce
         shutil.rmtree(part) if part.is_dir() else part.unlink()
     shutil.copytree(older, shared, dirs_exist_ok=True)
     two.lab.power_on(2, PROGRAM)
-    two.until("node2 goes on with what is there", lambda: voters_up(two) == 2, 40.0)
+    two.wait_until("node2 goes on with what is there", lambda: voters_up(two) == 2, 40.0)
     assert "acknowledged-11" not in str(two.cli_json("group", "list"))
     two.lab.power_on(1, PROGRAM)
-    two.until("node1 has kept its copy", lambda: "database_went_back" in codes(two, 1), 60.0)
+    two.wait_until("node1 has kept its copy", lambda: "database_went_back" in codes(two, 1), 60.0)
     kept = next(seen_from_here(two.lab, 1).glob("copy-r*.tar"))
     told = two.cli(1, "cluster", "restore", f"/var/lib/quorate/{kept.name}", "--dry-run", "--force")
     assert "acknowledged-11" in told
-    two.until("its member does not overwrite its data", lambda: "store_member_ahead" in codes(two, 1), 60.0)
+    two.wait_until("its member does not overwrite its data", lambda: "store_member_ahead" in codes(two, 1), 60.0)
     two.cli(1, "node", "rebuild-member", "node1")
-    two.until("all voters are up", lambda: voters_up(two) == 3, 60.0)
+    two.wait_until("all voters are up", lambda: voters_up(two) == 3, 60.0)
 
 
 def until_copied(scenario: Scenario) -> None:
@@ -81,4 +81,4 @@ def until_copied(scenario: Scenario) -> None:
         entries = read_archive(copy.read_bytes(), str(copy)).entries if copy.exists() else ()
         return any(b"acknowledged-11" in entry.value for entry in entries)
 
-    scenario.until("the copy is new", has_it, 40.0)
+    scenario.wait_until("the copy is new", has_it, 40.0)

@@ -55,7 +55,7 @@ def test_every_acknowledged_write_survives_a_power_loss_of_one_and_of_all_nodes(
         scenario.allow_repeated_failures()  # the same nodes fail many times within minutes
         for nodes in ((1, 2, 3), (1,), (2,), (3,)):
             check_nothing_lost(missing(scenario.lab, lose_power_during_writes(scenario.lab, *nodes)))
-            until("all nodes vote", lambda: scenario.all_vote(3), TIMEOUT_S)
+            until("all nodes vote", lambda: scenario.has_voters_up(3), TIMEOUT_S)
 
 
 def test_checker_notices_a_database_that_does_not_sync(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

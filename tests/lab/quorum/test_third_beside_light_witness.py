@@ -24,14 +24,14 @@ TIMEOUT_S = 60.0
 def lab() -> Iterator[Lab]:
     """Two nodes that vote with a light witness, and a third node that joined later."""
     with on_loopback("d-third", 3) as made:
-        recipe = made.recipe(lambda _: None, PROGRAM)
+        recipe = made.bootstrap(lambda _: None, PROGRAM)
         first, second, third = made.plan.node_machines
         recipe.create(first)
         recipe.run(first)
         recipe.run_with_retries(first, "cluster", "set", "add_evict_delay_s=0")
         recipe.join(second, recipe.token(first))
         recipe.run(second)
-        recipe.share_record(first)
+        recipe.set_up_light_witness(first)
         recipe.join(third, recipe.token(first))
         recipe.run(third)
         until("three are up", lambda: up(made) == ["node1", "node2", "node3"], TIMEOUT_S)
@@ -70,7 +70,7 @@ def test_third_node_has_no_vote_and_the_member_of_a_voter_can_be_rebuilt(lab: La
 def test_third_node_replaces_a_stopped_voter_and_keeps_the_vote(lab: Lab) -> None:
     quorate_output(lab, 1, "node", "stop", "node2", "--wait")
     either(lab, "node1", "node3")
-    lab.recipe(lambda _: None, PROGRAM).run(lab.machine(2))
+    lab.bootstrap(lambda _: None, PROGRAM).run(lab.machine(2))
     until("node2 is up", lambda: "node2" in up(lab), TIMEOUT_S)
     either(lab, "node1", "node3")
 

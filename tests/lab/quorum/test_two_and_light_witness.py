@@ -56,8 +56,8 @@ def whole(two: Scenario) -> Iterator[None]:
     for machine in two.lab.plan.node_machines:
         if not two.lab.backend.is_on(machine):
             two.lab.power_on(machine.name, PROGRAM)
-    two.until("either may go on alone", lambda: either(two), 90.0)
-    two.until("the group is at home", lambda: two.answering() == "node1", 60.0)
+    two.wait_until("either may go on alone", lambda: either(two), 90.0)
+    two.wait_until("the group is at home", lambda: two.serving_node() == "node1", 60.0)
 
 
 def start_writer(scenario: Scenario, machine: str, name: str, seconds: float, count: int = 50) -> str:
@@ -67,7 +67,7 @@ def start_writer(scenario: Scenario, machine: str, name: str, seconds: float, co
     backends.start(
         scenario.lab.backend, scenario.lab.machine(machine), line, scenario.lab.directory / machine / f"{name}.log"
     )
-    scenario.until("it writes", lambda: path.exists() and len(path.read_text().splitlines()) > count, 60.0)
+    scenario.wait_until("it writes", lambda: path.exists() and len(path.read_text().splitlines()) > count, 60.0)
     return str(path)
 
 
@@ -113,17 +113,17 @@ def waits(scenario: Scenario, node: int) -> bool:
 
 def noticed(scenario: Scenario, began_s: float) -> list[object]:
     """Return the outages since then that a client would notice."""
-    probes = outages.between(outages.read(scenario.record_path), began_s * 1000, boot_time_s() * 1000)
-    return [*outages.outages(probes, INTERRUPTION_MS)]
+    probes = outages.between(outages.read_probes(scenario.record_path), began_s * 1000, boot_time_s() * 1000)
+    return [*outages.find_outages(probes, INTERRUPTION_MS)]
 
 
 @pytest.mark.conformance("QU-03")
 def test_surviving_node_has_every_acknowledged_write_after_a_power_loss(two: Scenario) -> None:
     path = start_writer(two, "node1", "owner-dies", 30.0)
     two.lab.power_off("node1")
-    two.until("the group answers from the other node", lambda: two.answering() == "node2")
+    two.wait_until("the group answers from the other node", lambda: two.serving_node() == "node2")
     check_nothing_lost(lost(two, "node2", path).split())
-    two.until(
+    two.wait_until(
         "node2 is told to go on alone",
         lambda: "node2 continues alone" in str(two.cli_json("quorum", "show")["sentences"]),
     )
@@ -131,7 +131,7 @@ def test_surviving_node_has_every_acknowledged_write_after_a_power_loss(two: Sce
     assert (shown["needed"], shown["further_losses"]) == (1, 0)
     alone = start_writer(two, "node2", "alone", 5.0)
     two.lab.power_on("node1", PROGRAM)
-    two.until("either may go on alone", lambda: either(two), 90.0)
+    two.wait_until("either may go on alone", lambda: either(two), 90.0)
     check_nothing_lost(lost(two, "node1", alone).split())
 
 
@@ -142,29 +142,31 @@ def test_program_keeps_its_process_when_the_idle_node_loses_power(two: Scenario)
 @pytest.mark.conformance("QU-28")
 def test_node_with_old_data_does_not_go_on_alone(two: Scenario) -> None:
     two.lab.power_off("node2")
-    two.until("node1 goes on alone", lambda: two.all_vote(1))
+    two.wait_until("node1 goes on alone", lambda: two.has_voters_up(1))
     two.cli(1, "group", "create", "newest")
     two.lab.power_off("node1")
     two.lab.power_on("node2", PROGRAM)
     refusal = "node 1 may have changes that are missing on this node"
-    two.until("node2 has read the record, and says that it waits", lambda: refusal in said(two, 2, "quorum", "show"))
+    two.wait_until(
+        "node2 has read the record, and says that it waits", lambda: refusal in said(two, 2, "quorum", "show")
+    )
     with pytest.raises(LabError):
         two.cli(2, "group", "create", "stale")
     assert "light_witness_waits" in said(two, 2, "quorum", "show")
     two.lab.power_off("node2")
     two.lab.power_on("node1", PROGRAM)  # alone, and named by the record
-    two.until("the newest database is there", lambda: "newest" in groups(two), 60.0)
+    two.wait_until("the newest database is there", lambda: "newest" in groups(two), 60.0)
     two.cli(1, "group", "delete", "newest")
 
 
 @pytest.mark.timeout(240)
 def test_one_of_two_separated_nodes_goes_on_only_if_the_witness_can_be_reached(two: Scenario) -> None:
     for node in (1, 2):
-        two.lab.storage(node, available=False)
-    two.until("it is told", lambda: "light_witness_trouble" in str(two.cli_json("status")))
+        two.lab.set_storage(node, available=False)
+    two.wait_until("it is told", lambda: "light_witness_trouble" in str(two.cli_json("status")))
     path = start_writer(two, "node1", "cut", 20.0)
-    two.lab.cut("node1", "node2")
-    two.until("both have no database and wait", lambda: all(waits(two, node) for node in (1, 2)))
+    two.lab.partition("node1", "node2")
+    two.wait_until("both have no database and wait", lambda: all(waits(two, node) for node in (1, 2)))
     written = Path(path).read_text()
     for node in (1, 2):
         with pytest.raises(LabError):
@@ -172,10 +174,10 @@ def test_one_of_two_separated_nodes_goes_on_only_if_the_witness_can_be_reached(t
     assert Path(path).read_text() == written
     assert all(waits(two, node) for node in (1, 2))
     for node in (1, 2):
-        two.lab.storage(node, available=True)
-    two.until("one goes on alone", lambda: bool(alone(two)))
+        two.lab.set_storage(node, available=True)
+    two.wait_until("one goes on alone", lambda: bool(alone(two)))
     two.lab.heal()
-    two.until("either may go on alone", lambda: either(two), 90.0)
+    two.wait_until("either may go on alone", lambda: either(two), 90.0)
     check_nothing_lost(lost(two, "node1", path).split())
 
 
@@ -184,9 +186,9 @@ def test_clients_notice_nothing_when_a_node_stops_or_the_witness_changes(two: Sc
     began_s = boot_time_s()
     path = two.lab.plan.quorum_path(two.lab.directory)
     two.cli(1, "node", "stop", "node2", "--wait")
-    two.until("node1 alone votes", lambda: two.all_vote(1))
-    two.lab.recipe(lambda _: None, PROGRAM).run(two.lab.machine(2))
-    two.until("either may go on alone", lambda: either(two), 90.0)
+    two.wait_until("node1 alone votes", lambda: two.has_voters_up(1))
+    two.lab.bootstrap(lambda _: None, PROGRAM).run(two.lab.machine(2))
+    two.wait_until("either may go on alone", lambda: either(two), 90.0)
     two.cli(1, "quorum", "set", "node_majority", "--wait", "--timeout", "30")
     shown = two.cli_json("quorum", "show")
     assert (shown["model"], shown["kind"]) == ("node_majority", "")
@@ -197,19 +199,19 @@ def test_clients_notice_nothing_when_a_node_stops_or_the_witness_changes(two: Sc
 
 def test_status_says_that_a_change_of_votes_waits_for_the_light_witness(two: Scenario) -> None:
     """Without its record, the change waits until both nodes have said that they no longer use it. One is too slow."""
-    two.until("either may go on alone", lambda: either(two), 90.0)
+    two.wait_until("either may go on alone", lambda: either(two), 90.0)
     two.cli(1, "cluster", "set", "lease_ms=120000")
     coordinator = str(two.cli_json("status")["coordinator"])
     (other,) = {"node1", "node2"} - {coordinator}
     for node in (1, 2):
-        two.lab.storage(node, available=False)
+        two.lab.set_storage(node, available=False)
     for process in ("sentinel", "service"):
         two.lab.freeze(other, process)
     two.cli(coordinator, "quorum", "set", "node_majority")
 
     def connect() -> None:
         for node in (1, 2):
-            two.lab.storage(node, available=True)
+            two.lab.set_storage(node, available=True)
         two.lab.unfreeze(other)
 
     solve(Cluster(two), "vote_change_waits", connect, asked=coordinator)

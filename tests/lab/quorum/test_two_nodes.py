@@ -44,8 +44,8 @@ def whole(two: Scenario) -> Iterator[None]:
     for machine in two.lab.plan.node_machines:
         if not two.lab.backend.is_on(machine):
             two.lab.power_on(machine.name, PROGRAM)
-    two.until("all three vote", lambda: two.all_vote(3), 60.0)
-    two.until("the group is at home", lambda: two.answering() == "node1", 60.0)
+    two.wait_until("all three vote", lambda: two.has_voters_up(3), 60.0)
+    two.wait_until("the group is at home", lambda: two.serving_node() == "node1", 60.0)
 
 
 def holder(scenario: Scenario) -> str:
@@ -81,14 +81,14 @@ def test_other_node_takes_group_and_storage_of_a_lost_owner_which_later_gets_the
     other = "node2" if victim == "node1" else "node1"
     two.cli(1, "group", "move", GROUP, "--to", victim, "--wait")
     two.lab.power_off(victim)
-    two.until("the group responds from the other node", lambda: two.answering() == other)
-    two.until("it has the storage, too", lambda: holder(two) == other)
+    two.wait_until("the group responds from the other node", lambda: two.serving_node() == other)
+    two.wait_until("it has the storage, too", lambda: holder(two) == other)
     shown = two.cli_json("quorum", "show")
     assert (shown["needed"], shown["further_losses"]) == (2, 0)
     two.cli(other, "group", "create", "written-while-away")
     two.lab.power_off(other)
     two.lab.power_on(victim, PROGRAM)
-    two.until("the lost node has the group, alone", lambda: two.answering() == victim, 40.0)
+    two.wait_until("the lost node has the group, alone", lambda: two.serving_node() == victim, 40.0)
     check_nothing_lost({"written-while-away"} - group_names(two.cli_json("group", "list")))
     two.cli(victim, "group", "delete", "written-while-away")
 
@@ -103,14 +103,14 @@ def test_program_keeps_its_process_when_the_idle_holder_of_the_storage_is_lost(t
 def test_group_stays_online_when_the_quorum_storage_fails_and_returns(two: Scenario) -> None:
     server = two.server_pid(two.lab.machine(1))
     for node in (1, 2):
-        two.lab.storage(node, available=False)
+        two.lab.set_storage(node, available=False)
     try:
-        two.until("the quorum resource is missed", lambda: not two.all_vote(3), 20.0)
-        two.until("it is told", lambda: "quorum_storage_unreachable" in str(two.cli_json("status")["problems"]))
+        two.wait_until("the quorum resource is missed", lambda: not two.has_voters_up(3), 20.0)
+        two.wait_until("it is told", lambda: "quorum_storage_unreachable" in str(two.cli_json("status")["problems"]))
     finally:
         for node in (1, 2):
-            two.lab.storage(node, available=True)
-    two.until("all three vote", lambda: two.all_vote(3), 30.0)
+            two.lab.set_storage(node, available=True)
+    two.wait_until("all three vote", lambda: two.has_voters_up(3), 30.0)
     assert two.server_pid(two.lab.machine(1)) == server
 
 
@@ -128,25 +128,25 @@ def test_quorum_model_can_be_changed_while_the_group_stays_online(two: Scenario)
     assert two.server_pid(two.lab.machine(1)) == server
     away = "node2" if holder(two) == "node1" else "node1"
     two.lab.power_off(away)
-    two.until("it is missed", lambda: up(two) == {"node1", "node2"} - {away})
+    two.wait_until("it is missed", lambda: up(two) == {"node1", "node2"} - {away})
     two.lab.power_on(away, PROGRAM)  # this node has no member: it must find the one on the storage
-    two.until("it is back", lambda: up(two) == {"node1", "node2"}, 40.0)
-    two.until("the group is at home", lambda: two.answering() == "node1", 40.0)
+    two.wait_until("it is back", lambda: up(two) == {"node1", "node2"}, 40.0)
+    two.wait_until("the group is at home", lambda: two.serving_node() == "node1", 40.0)
     server = two.server_pid(two.lab.machine(1))
     two.cli(1, "quorum", "set", "node_and_disk_majority", "--wait", "--timeout", "50")
-    two.until("all three vote", lambda: two.all_vote(3), 40.0)
+    two.wait_until("all three vote", lambda: two.has_voters_up(3), 40.0)
     assert two.server_pid(two.lab.machine(1)) == server
 
 
 @pytest.mark.soak
 def test_new_empty_directory_can_have_the_name_of_a_previous_quorum_storage(two: Scenario) -> None:
     two.cli(1, "quorum", "set", "node_majority", "--wait", "--timeout", "40")
-    two.until("the storage is given up", lambda: two.cli_json("quorum", "show")["path"] == "")
+    two.wait_until("the storage is given up", lambda: two.cli_json("quorum", "show")["path"] == "")
     for part in (two.lab.directory / SHARED_DIRECTORY).iterdir():
         shutil.rmtree(part) if part.is_dir() else part.unlink()
     path = two.lab.plan.quorum_path(two.lab.directory)
     two.cli(1, "quorum", "set", "node_and_disk_majority", "--directory", path, "--wait", "--timeout", "50")
-    two.until("all three vote", lambda: two.all_vote(3), 40.0)
+    two.wait_until("all three vote", lambda: two.has_voters_up(3), 40.0)
 
 
 def test_invalid_quorum_settings_are_refused(two: Scenario) -> None:
@@ -163,16 +163,16 @@ def test_disk_only_quorum_needs_the_disk_but_not_the_other_node(two: Scenario) -
     owner = holder(two)
     away = "node2" if owner == "node1" else "node1"
     two.lab.power_off(away)
-    two.until("the one with the disk goes on alone", lambda: two.answering() == owner, 40.0)
-    two.until("the other is missed", lambda: up(two) == {owner})
+    two.wait_until("the one with the disk goes on alone", lambda: two.serving_node() == owner, 40.0)
+    two.wait_until("the other is missed", lambda: up(two) == {owner})
     two.lab.power_on(away, PROGRAM)
-    two.until("both are up", lambda: up(two) == {"node1", "node2"}, 40.0)
+    two.wait_until("both are up", lambda: up(two) == {"node1", "node2"}, 40.0)
     for node in (1, 2):
-        two.lab.storage(node, available=False)
-    two.until("nothing runs, though both nodes do", lambda: two.answering() == "", 30.0)
+        two.lab.set_storage(node, available=False)
+    two.wait_until("nothing runs, though both nodes do", lambda: two.serving_node() == "", 30.0)
     for node in (1, 2):
-        two.lab.storage(node, available=True)
-    two.until("the group is at home before its suspension ends", lambda: two.answering() == "node1", 40.0)
+        two.lab.set_storage(node, available=True)
+    two.wait_until("the group is at home before its suspension ends", lambda: two.serving_node() == "node1", 40.0)
     two.cli(1, "quorum", "set", "node_and_disk_majority", "--wait", "--timeout", "50")
 
 
@@ -184,8 +184,8 @@ def freezing(two: Scenario, tmp_path: Path) -> Iterator[Callable[[str], str]]:
     """
     shared, image = two.lab.directory / SHARED_DIRECTORY, tmp_path / "image"
     for node in (1, 2):
-        two.lab.storage(node, available=False)
-    two.until("nobody writes there any more", lambda: holder(two) == "", 20.0)
+        two.lab.set_storage(node, available=False)
+    two.wait_until("nobody writes there any more", lambda: holder(two) == "", 20.0)
     with image.open("wb") as file:
         file.truncate(IMAGE_BYTES)
     execute("mkfs.ext4", "-q", "-F", "-d", str(shared), str(image))
@@ -197,7 +197,7 @@ def freezing(two: Scenario, tmp_path: Path) -> Iterator[Callable[[str], str]]:
             words = ("mount", device, SHARED_POINT)
             done = backends.run(two.lab.backend, two.lab.machine(node), words, timeout_s=10.0, capture=True)
             assert done.returncode == 0, done.stderr
-        two.until("all three vote", lambda: two.all_vote(3), 30.0)
+        two.wait_until("all three vote", lambda: two.has_voters_up(3), 30.0)
         yield lambda how: execute("fsfreeze", how, str(shared))
     finally:
         execute("umount", "--lazy", str(shared))
@@ -215,10 +215,10 @@ def test_group_stays_online_when_writes_to_the_quorum_storage_hang(
     server = two.server_pid(two.lab.machine(1))
     freezing("--freeze")
     try:
-        two.until("the quorum resource is missed", lambda: not two.all_vote(3), 20.0)
-        two.until("it is told", lambda: "quorum_storage_unreachable" in str(two.cli_json("status")["problems"]))
+        two.wait_until("the quorum resource is missed", lambda: not two.has_voters_up(3), 20.0)
+        two.wait_until("it is told", lambda: "quorum_storage_unreachable" in str(two.cli_json("status")["problems"]))
         two.cli(2, "group", "create", "written-meanwhile")
     finally:
         freezing("--unfreeze")
-    two.until("all three vote", lambda: two.all_vote(3), 30.0)
+    two.wait_until("all three vote", lambda: two.has_voters_up(3), 30.0)
     assert two.server_pid(two.lab.machine(1)) == server

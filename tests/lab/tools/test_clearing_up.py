@@ -17,7 +17,7 @@ from real_nodes import stand_ins
 from user_folders import Directories
 
 from quorate.lab import backends, cgroup
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.ledger import Ledger, Process
 from quorate.lab.loopback import Loopback
 from quorate.lab.plan import DIRECTORY_ENVIRONMENT, LabError, Machine
@@ -33,7 +33,7 @@ def directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]
     monkeypatch.setenv(DIRECTORY_ENVIRONMENT, str(directory))
     yield directory
     with contextlib.suppress(LabError):
-        clear(directory)
+        destroy_lab(directory)
 
 
 def quorate(*words: str) -> subprocess.CompletedProcess[str]:
@@ -126,7 +126,7 @@ def test_directory_that_is_not_a_lab_is_not_deleted(directory: Path) -> None:
     directory.mkdir()
     (directory / "letters").write_text("precious")
     with pytest.raises(LabError, match="nothing was deleted"):
-        clear(directory)
+        destroy_lab(directory)
     assert (directory / "letters").read_text() == "precious"
 
 
@@ -138,11 +138,11 @@ def test_later_process_with_the_same_process_id_is_not_killed(tmp_path: Path) ->
         ledger.record_process("node1", Process(process.pid, process.start_ticks - 1, process.boot_id))
         ledger.record_process("node1", Process(process.pid, process.start_ticks, "another boot"))
         assert ledger.init_process("node1") is None
-        assert ledger.undo() == []
+        assert ledger.clean_up() == []
         assert process.alive
         ledger.record_process("node1", process)
         assert ledger.init_process("node1") == process
-        assert ledger.undo() == []
+        assert ledger.clean_up() == []
         assert not process.alive
     finally:
         bystander.kill()
@@ -152,7 +152,7 @@ def test_later_process_with_the_same_process_id_is_not_killed(tmp_path: Path) ->
 def test_incomplete_line_of_the_ledger_is_ignored(tmp_path: Path) -> None:
     path = tmp_path / "ledger"
     path.write_text('{"cgroup": "/nowhere/at/all"}\n{"machine": "no')
-    assert Ledger(path).undo() == []
+    assert Ledger(path).clean_up() == []
 
 
 def test_power_off_ends_with_an_error_if_a_process_cannot_be_killed(
@@ -195,13 +195,13 @@ def test_lab_without_root_uses_directories_and_loopback_addresses(directory: Pat
     assert lab.backend.is_frozen(machine)
     lab.unfreeze(1)
     with pytest.raises(LabError, match="no connections to cut"):
-        lab.cut(1, 2)
+        lab.partition(1, 2)
     shown = backends.run(lab.backend, machine, ("sh", "-c", "echo $QUORATE_ROOT"), capture=True)
     assert shown.stdout.strip() == str(directory / "node1/root")
     lab.power_off(1)
     assert lab.backend.processes(machine) == []
     backends.start(lab.backend, lab.machine(2), ("sleep", "1000"), tmp_path / "log")
-    clear(directory)
+    destroy_lab(directory)
     assert lab.backend.processes(lab.machine(2)) == []
     assert not directory.exists()
 

@@ -13,7 +13,7 @@ import pytest
 from real_nodes.made_labs import sync_disk
 
 from quorate.lab import backends
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import DIRECTORY_ENVIRONMENT
 from quorate.resources.postgresql import older_copy
 from quorate.resources.postgresql import server as postgresql
@@ -71,7 +71,7 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
         try:
             yield Lab.create("lasting", 1, "default", namespaces=True)
         finally:
-            clear(directory)
+            destroy_lab(directory)
 
 
 @pytest.mark.parametrize("case", CASES)

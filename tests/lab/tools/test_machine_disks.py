@@ -10,9 +10,9 @@ import pytest
 from real_nodes.under_watch import until
 
 from quorate.lab import backends
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import DIRECTORY_ENVIRONMENT
-from quorate.lab.shared_disks import SharedDisks, path
+from quorate.lab.shared_disks import SharedDisks, disk_path
 
 pytestmark = pytest.mark.root
 
@@ -30,7 +30,7 @@ READ = 'for file in *; do [ -d "$file" ] || echo "$file: $(cat "$file")"; done'
 def directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     monkeypatch.setenv(DIRECTORY_ENVIRONMENT, str(tmp_path / "lab"))
     yield tmp_path / "lab"
-    clear(tmp_path / "lab")
+    destroy_lab(tmp_path / "lab")
 
 
 def shell(lab: Lab, script: str) -> str:
@@ -61,14 +61,14 @@ def test_power_loss_keeps_synced_data_and_loses_the_rest(directory: Path, system
 
 def test_power_loss_drops_unsynced_data_of_a_shared_disk(directory: Path) -> None:
     lab = Lab.create("disk", 1, "default", namespaces=True)
-    disks, mount = SharedDisks(lab, ["one"]), f"mount --mkdir -o commit=600 {path('one')} /run/one; cd /run/one"
+    disks, mount = SharedDisks(lab, ["one"]), f"mount --mkdir -o commit=600 {disk_path('one')} /run/one; cd /run/one"
     disks.attach(1)
     shell(lab, f"{mount}; {WRITE}")
     disks.power_off(1)
     lab.power_on(1, None)
     disks.attach(1)
     assert shell(lab, f"{mount}; {READ}") == AFTERWARDS
-    clear(directory)
+    destroy_lab(directory)
     until("no loop device is left", lambda: not loop_devices(directory))
 
 
@@ -80,7 +80,7 @@ def test_disks_end_with_their_lab_although_a_later_lab_still_runs(
     monkeypatch.setenv(DIRECTORY_ENVIRONMENT, str(tmp_path / "later"))
     later = Lab.create("later", 1, "default", namespaces=True)
     try:
-        clear(directory)
+        destroy_lab(directory)
         until("no loop device is left", lambda: not loop_devices(directory))
     finally:
-        clear(later.directory)
+        destroy_lab(later.directory)

@@ -15,9 +15,9 @@ from real_nodes.made_labs import seen_from_here, sync_disk
 
 from quorate.lab import backends, cgroup
 from quorate.lab.backends import is_stopped
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.ledger import Process
-from quorate.lab.outages import both_active, outages, read
+from quorate.lab.outages import find_outages, find_split_brain, read_probes
 from quorate.lab.plan import DIRECTORY_ENVIRONMENT, LabError
 from quorate.lab.probes.probing import probing
 from quorate.runtime.clock import boot_time_s
@@ -55,7 +55,7 @@ def lab(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
                 listen(made, number)
             yield made
         finally:
-            clear(directory)
+            destroy_lab(directory)
 
 
 @pytest.fixture(autouse=True)
@@ -138,7 +138,7 @@ def test_each_lab_machine_has_its_own_directories_and_a_reboot_clears_only_run(l
 
 
 def test_cut_connection_gets_no_answer_and_works_again_when_restored(lab: Lab) -> None:
-    lab.cut(1, 2, networks=["a"])
+    lab.partition(1, 2, networks=["a"])
     assert hears(lab, 1, "10.77.1.2") == "TimeoutError"
     assert hears(lab, 1, "10.77.2.2") == "node2", "the other network is whole"
     assert hears(lab, 1, "10.77.1.3") == "node3", "so is the other node"
@@ -153,18 +153,18 @@ def test_cut_connection_gets_no_answer_and_works_again_when_restored(lab: Lab) -
 
 def test_one_way_cut_blocks_packets_in_only_one_direction(lab: Lab) -> None:
     assert inside(lab, 1, sys.executable, "-S", "-c", DATAGRAM, "10.77.1.2", "first").returncode == 0
-    lab.cut(2, 1, one_way=True)
+    lab.partition(2, 1, one_way=True)
     assert inside(lab, 1, sys.executable, "-S", "-c", DATAGRAM, "10.77.1.2", "unanswered").returncode != 0
     assert "unanswered" in (lab.directory / "node2/log/heard").read_text()
     lab.heal()
     assert hears_again(lab, 1, "10.77.1.2") == "node2"
-    lab.cut(1, 2, one_way=True)
+    lab.partition(1, 2, one_way=True)
     assert inside(lab, 1, sys.executable, "-S", "-c", DATAGRAM, "10.77.1.2", "not_heard").returncode != 0
     assert "not_heard" not in (lab.directory / "node2/log/heard").read_text()
 
 
 def test_machine_can_be_cut_from_all_other_nodes_and_still_reach_clients(lab: Lab) -> None:
-    lab.cut(1, "others", networks=["a", "b"])
+    lab.partition(1, "others", networks=["a", "b"])
     assert hears(lab, 2, "10.77.1.1") == "TimeoutError"
     assert hears(lab, 3, "10.77.2.1") == "TimeoutError"
     assert hears(lab, "client", "10.77.9.1") == "node1"
@@ -250,7 +250,7 @@ def wait_for_roles(lab: Lab, wanted: dict[str, int]) -> dict[str, list[int]]:
 
 def test_bring_up_creates_a_cluster_and_joins_and_starts_every_node(lab: Lab) -> None:
     said: list[str] = []
-    lab.recipe(said.append, (sys.executable, "-m", "quorate_stand_in")).bring_up()
+    lab.bootstrap(said.append, (sys.executable, "-m", "quorate_stand_in")).bring_up()
     calls = [(seen_from_here(lab, number) / "calls").read_text().splitlines() for number in (1, 2, 3)]
     assert calls[0][0] == (
         "cluster create test --profile fast --client-network client=10.77.9.1/24"
@@ -264,7 +264,7 @@ def test_bring_up_creates_a_cluster_and_joins_and_starts_every_node(lab: Lab) ->
 
 def test_refused_join_reports_the_reason(lab: Lab) -> None:
     (seen_from_here(lab, 2) / "refuse").touch()
-    recipe = lab.recipe(lambda _: None, (sys.executable, "-m", "quorate_stand_in"))
+    recipe = lab.bootstrap(lambda _: None, (sys.executable, "-m", "quorate_stand_in"))
     with pytest.raises(LabError, match="node join failed on node2: this token was used before"):
         recipe.join(lab.machine(2), "OLD")
 
@@ -272,9 +272,9 @@ def test_refused_join_reports_the_reason(lab: Lab) -> None:
 def test_invalid_lab_commands_are_refused_with_a_reason(lab: Lab) -> None:
     for order, message in (
         (lambda: lab.power_off(9), "there is no machine '9' → the machines are: client, node1, node2, node3"),
-        (lambda: lab.cut(1, 1), "connection of node1 with itself"),
-        (lambda: lab.cut(1, "client", networks=["a"]), "no chosen network connects"),
-        (lambda: lab.cut(1, 2, networks=["z"]), "there is no network 'z'"),
+        (lambda: lab.partition(1, 1), "connection of node1 with itself"),
+        (lambda: lab.partition(1, "client", networks=["a"]), "no chosen network connects"),
+        (lambda: lab.partition(1, 2, networks=["z"]), "there is no network 'z'"),
         (lambda: Lab.create("test", 1, "fast", namespaces=True), "there is already a lab in"),
         (lambda: Lab.create("Test", 1, "fast", namespaces=True), "is not a valid name for a lab"),
         (lambda: Lab.create("test", 0, "fast", namespaces=True), "1 to 64 nodes"),
@@ -298,18 +298,18 @@ def test_prober_records_one_outage_when_a_machine_loses_power_and_returns(lab: L
         began_s = lab.power_off(2)
         power_on(lab, 2)
         wait_for_answers(path, 5, after_ms=boot_time_s() * 1000)
-    probes = read(path)
-    (outage,) = outages(probes)
+    probes = read_probes(path)
+    (outage,) = find_outages(probes)
     assert outage.begin_ms <= began_s * 1000 + outage.length_ms
     assert outage.failed > 0
     assert (outage.node_before, outage.node_after) == ("node2", "node2")
-    assert both_active(probes) == []
+    assert find_split_brain(probes) == []
 
 
 def wait_for_answers(path: Path, count: int, after_ms: float = 0) -> None:
     tick = threading.Event()
     for _ in range(1000):
-        if sum(probe.ok and probe.sent_ms > after_ms for probe in read(path)) >= count:
+        if sum(probe.ok and probe.sent_ms > after_ms for probe in read_probes(path)) >= count:
             return
         tick.wait(0.01)
     pytest.fail("the prober was not answered")

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from quorate.lab.failover_phases import Entry, phases, restart_sentence
+from quorate.lab.failover_phases import LogEntry, describe_restart, measure_phases
 
 BEGAN_S = 10.0
 
 
-def entry(after_ms: int, event: str, group: str = "web", **fields: object) -> Entry:
-    return Entry(BEGAN_S + after_ms / 1000, "node1", event, {"group_name": group, **fields})
+def entry(after_ms: int, event: str, group: str = "web", **fields: object) -> LogEntry:
+    return LogEntry(BEGAN_S + after_ms / 1000, "node1", event, {"group_name": group, **fields})
 
 
 def test_failover_is_detected_when_the_lost_node_is_suspected() -> None:
@@ -19,11 +19,11 @@ def test_failover_is_detected_when_the_lost_node_is_suspected() -> None:
         entry(850, "group online", "other"),
         entry(900, "group online"),
     ]
-    found = phases(entries, "web", BEGAN_S)
+    found = measure_phases(entries, "web", BEGAN_S)
     assert found is not None
     assert (found.cause, found.owner) == ("node_lost", 2)
-    assert found.sentence() == "detect 300 ms, decide 500 ms, stop 0 ms, start 100 ms"
-    assert phases(entries[:2], "web", BEGAN_S) is None
+    assert found.describe() == "detect 300 ms, decide 500 ms, stop 0 ms, start 100 ms"
+    assert measure_phases(entries[:2], "web", BEGAN_S) is None
 
 
 def test_move_has_a_stop_and_does_not_count_a_suspicion() -> None:
@@ -33,12 +33,12 @@ def test_move_has_a_stop_and_does_not_count_a_suspicion() -> None:
         entry(220, "assignment", phase="run", cause="moved", owner=2),
         entry(270, "group online"),
     ]
-    found = phases(entries, "web", BEGAN_S)
+    found = measure_phases(entries, "web", BEGAN_S)
     assert found is not None
-    assert found.sentence() == "detect 20 ms, decide 0 ms, stop 200 ms, start 50 ms"
+    assert found.describe() == "detect 20 ms, decide 0 ms, stop 200 ms, start 50 ms"
 
 
 def test_restart_lasts_from_the_first_change_until_the_group_is_online_again() -> None:
     entries = [entry(5, "group online"), entry(40, "group changing"), entry(100, "group online")]
-    assert restart_sentence(entries, BEGAN_S) == "detect 40 ms, start 60 ms; the group restarted on the same node"
-    assert "too quickly to measure" in restart_sentence([], BEGAN_S)
+    assert describe_restart(entries, BEGAN_S) == "detect 40 ms, start 60 ms; the group restarted on the same node"
+    assert "too quickly to measure" in describe_restart([], BEGAN_S)

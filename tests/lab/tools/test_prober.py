@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from quorate.lab.outages import Probe, read
-from quorate.lab.probes.probe_answers import read_query_result, read_web_page
+from quorate.lab.outages import Probe, read_probes
+from quorate.lab.probes.probe_answers import parse_http_response, parse_query_response
 from quorate.runtime.own_programs import python_module
 
 ENOUGH = 40
@@ -78,7 +78,7 @@ def probe_server(answer: bytes | None, record: Path) -> list[Probe]:
             assert server.enough.wait(20)
     finally:
         server.close()
-    return read(record)
+    return read_probes(record)
 
 
 def test_prober_records_each_answer_with_its_node(tmp_path: Path) -> None:
@@ -101,7 +101,7 @@ def test_refused_connection_is_recorded_with_the_name_of_its_error(tmp_path: Pat
     record = tmp_path / "record"
     with probing(f"127.0.0.1:{port}", record):
         wait_for_lines(record, 5)
-    assert {probe.result for probe in read(record)} == {"ECONNREFUSED"}
+    assert {probe.result for probe in read_probes(record)} == {"ECONNREFUSED"}
 
 
 def wait_for_lines(record: Path, count: int) -> None:
@@ -132,7 +132,7 @@ def wait_for_lines(record: Path, count: int) -> None:
 def test_prober_distinguishes_complete_incomplete_and_bad_answers(
     answer: bytes, ended: bool, judged: tuple[str, str] | None
 ) -> None:
-    assert read_web_page(answer, ended) == judged
+    assert parse_http_response(answer, ended) == judged
 
 
 GREETING = b"R\0\0\0\x08\0\0\0\0Z\0\0\0\x05I"
@@ -154,7 +154,7 @@ ROW = b"D\0\0\0\x0f\0\x01\0\0\0\x05node1"
 def test_prober_recognizes_a_query_that_was_carried_out(
     answer: bytes, ended: bool, judged: tuple[str, str] | None
 ) -> None:
-    assert read_query_result(answer, ended) == judged
+    assert parse_query_response(answer, ended) == judged
 
 
 def test_prober_refuses_a_target_without_a_port() -> None:

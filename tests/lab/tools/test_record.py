@@ -8,7 +8,7 @@ from pathlib import Path
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quorate.lab.outages import Outage, Probe, between, both_active, longest_ms, outages, read
+from quorate.lab.outages import Outage, Probe, between, find_outages, find_split_brain, longest_ms, read_probes
 
 
 def steady(begin: int, end: int, node: str = "node1", latency: float = 1.0) -> list[Probe]:
@@ -20,83 +20,83 @@ def failing(begin: int, end: int, result: str = "limit", latency: float = 250.0)
 
 
 def test_healthy_service_has_no_outage() -> None:
-    assert outages(steady(0, 1000)) == []
+    assert find_outages(steady(0, 1000)) == []
     assert longest_ms(steady(0, 1000)) == 0
 
 
 def test_outage_lasts_from_the_last_good_probe_sent_to_the_next_good_answer() -> None:
     record = steady(0, 100) + failing(100, 900) + steady(900, 1000, "node2", latency=2.0)
-    assert outages(record) == [Outage(90, 902, 812, 10, 80, "node1", "node2")]
+    assert find_outages(record) == [Outage(90, 902, 812, 10, 80, "node1", "node2")]
     assert longest_ms(record) == 812
 
 
 def test_outages_do_not_depend_on_the_order_of_the_probes() -> None:
     record = steady(0, 100) + failing(100, 900) + steady(900, 1000)
-    assert outages(reversed(record)) == outages(record)
+    assert find_outages(reversed(record)) == find_outages(record)
 
 
 def test_several_outages_are_reported_separately() -> None:
     record = steady(0, 100) + failing(100, 200) + steady(200, 300) + failing(300, 500) + steady(500, 600)
-    assert [(found.begin_ms, found.end_ms) for found in outages(record)] == [(90, 201), (290, 501)]
+    assert [(found.begin_ms, found.end_ms) for found in find_outages(record)] == [(90, 201), (290, 501)]
 
 
 def test_one_lost_probe_is_no_outage() -> None:
-    assert outages(steady(0, 100) + failing(100, 110) + steady(110, 200)) == []
+    assert find_outages(steady(0, 100) + failing(100, 110) + steady(110, 200)) == []
 
 
 def test_several_slow_answers_in_a_row_are_one_outage() -> None:
     """Every probe was answered, but clients waited up to 210 ms."""
     waiting = [Probe(sent, "ok", 310 - sent, "node1") for sent in range(100, 310, 10)]
-    (found,) = outages(steady(0, 100) + waiting + steady(310, 400))
+    (found,) = find_outages(steady(0, 100) + waiting + steady(310, 400))
     assert (found.begin_ms, found.end_ms, found.failed) == (90, 310, 0)
     assert found.is_certain
 
 
 def test_one_slow_answer_among_quick_ones_is_no_outage() -> None:
     record = [*steady(0, 100), Probe(100, "ok", 200, "node1"), *steady(110, 400)]
-    assert outages(record) == []
+    assert find_outages(record) == []
 
 
 def test_outage_at_the_end_of_a_record_has_no_end_time() -> None:
-    (found,) = outages(steady(0, 100) + failing(100, 500))
+    (found,) = find_outages(steady(0, 100) + failing(100, 500))
     assert (found.begin_ms, found.end_ms, found.length_ms, found.node_after) == (90, None, 650, "")
 
 
 def test_failures_before_the_first_success_are_no_outage() -> None:
-    assert outages(failing(0, 500) + steady(500, 600)) == []
-    assert outages(failing(0, 500)) == []
-    assert outages([]) == []
+    assert find_outages(failing(0, 500) + steady(500, 600)) == []
+    assert find_outages(failing(0, 500)) == []
+    assert find_outages([]) == []
 
 
 def test_outage_shows_how_long_the_prober_itself_did_not_run() -> None:
-    (found,) = outages(steady(0, 100) + steady(400, 500))
+    (found,) = find_outages(steady(0, 100) + steady(400, 500))
     assert (found.length_ms, found.unprobed_ms, found.failed) == (311, 310, 0)
     assert not found.is_certain
 
 
 def test_hand_over_is_not_double_service() -> None:
-    assert both_active(steady(0, 100, "node1") + steady(100, 200, "node2")) == []
+    assert find_split_brain(steady(0, 100, "node1") + steady(100, 200, "node2")) == []
 
 
 def test_hand_over_and_back_is_not_double_service() -> None:
     record = steady(0, 100, "node1") + steady(150, 200, "node2") + steady(250, 400, "node1")
-    assert both_active(record) == []
+    assert find_split_brain(record) == []
 
 
 def test_an_answer_in_flight_during_a_hand_over_is_not_double_service() -> None:
     record = [*steady(0, 100, "node1"), Probe(95, "ok", 40, "node1"), *steady(105, 200, "node2")]
-    assert both_active(record) == []
+    assert find_split_brain(record) == []
 
 
 def test_interleaved_answers_are_double_service() -> None:
     record = [*steady(0, 200, "node1"), Probe(105, "ok", 2, "node2")]
-    (proof,) = both_active(record)
+    (proof,) = find_split_brain(record)
     assert (proof.at_ms, proof.node, proof.other) == (107, "node2", "node1")
 
 
 def test_answers_of_two_nodes_that_overlap_at_a_hand_over_are_double_service() -> None:
     record = steady(0, 200, "node1") + [Probe(sent + 5, "ok", 1, "node2") for sent in range(170, 400, 10)]
-    assert {proof.node for proof in both_active(record)} == {"node1", "node2"}
+    assert {proof.node for proof in find_split_brain(record)} == {"node1", "node2"}
 
 
 def test_between_returns_the_probes_of_a_period_with_both_ends() -> None:
@@ -110,7 +110,7 @@ def test_record_is_read_in_order_of_time_without_an_incomplete_last_line(tmp_pat
         '{"sent_ms": 10, "result": "limit", "latency_ms": 250, "node": ""}\n'
         '{"sent_ms": 30, "res'
     )
-    assert read(path) == [Probe(10, "limit", 250, ""), Probe(20, "ok", 1, "b")]
+    assert read_probes(path) == [Probe(10, "limit", 250, ""), Probe(20, "ok", 1, "b")]
 
 
 @given(
@@ -124,7 +124,7 @@ def test_outages_of_random_records_agree_with_a_simple_calculation(
     record = [Probe(10.0 * place, "ok" if good else "limit", latency) for place, (good, latency) in enumerate(draws)]
     served = [probe for probe in record if probe.ok]
     record_end = max(probe.completed_ms for probe in record)
-    found = outages(record, threshold)
+    found = find_outages(record, threshold)
     for earlier, later in pairwise(found):
         assert earlier.end_ms is not None
         assert earlier.end_ms <= later.begin_ms
@@ -136,4 +136,4 @@ def test_outages_of_random_records_agree_with_a_simple_calculation(
 
 
 def test_a_slow_last_answer_is_not_an_outage() -> None:
-    assert outages([*steady(0, 100), Probe(100, "ok", 40, "node1")]) == []
+    assert find_outages([*steady(0, 100), Probe(100, "ok", 40, "node1")]) == []

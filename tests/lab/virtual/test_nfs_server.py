@@ -50,7 +50,7 @@ def machines() -> Iterator[Machines]:
 def test_groups_run_on_when_the_holder_loses_the_server(machines: Machines, beacons: Beacons) -> None:
     holder, other = machines.holder_and_other()
     first, second = beacons.add("first", holder), beacons.add("second", other)
-    machines.lab.cut(holder, 3, networks=("san1",))
+    machines.lab.partition(holder, 3, networks=("san1",))
     machines.until("the other node has the lock", lambda: machines.holder() == other)
     machines.until_complete(voters=3)
     machines.lab.heal()  # the writes that have waited now reach the server
@@ -78,7 +78,7 @@ def test_mount_moves_and_its_writes_end_with_a_node_that_loses_all_networks(
     beacons.add("moved", holder, *MOUNT, file="/srv/data/more")
     machines.quorate("group", "move", "moved", "--to", f"node{other}", "--wait")
     beacons.until_on("moved", other)
-    machines.lab.cut(other, "others", networks=("a", "b", "san1"))
+    machines.lab.partition(other, "others", networks=("a", "b", "san1"))
     beacons.until_on("moved", holder)
     machines.restore()
     beacons.keeps_running(beacons.of("moved")[-1], WIDE.lease_s)
@@ -103,7 +103,7 @@ def test_nfs_3_is_no_quorum_storage_but_lets_one_node_go_on_as_light_witness(
     machines.until_complete(voters=2)
     beacons.add("first", 1)
     beacons.add("second", 2)
-    machines.lab.cut(1, 2)
+    machines.lab.partition(1, 2)
 
     def survivor() -> int:
         nodes = {beacons.of(group)[-1].node for group in beacons.groups}

@@ -193,7 +193,7 @@ def test_writer_gets_no_error_when_paths_return_and_fail(machines: Machines) -> 
     """The group moves to a node that has lost a path. This path returns, and then it is the only one."""
     first, second = settle(machines)
     move(machines, first)
-    machines.lab.cut(second, 3, networks=("san1",))
+    machines.lab.partition(second, 3, networks=("san1",))
     machines.until("the path has failed", lambda: active_paths(machines, second) == 2)
     move(machines, second)
     with writing(machines, second) as writer:
@@ -202,7 +202,7 @@ def test_writer_gets_no_error_when_paths_return_and_fail(machines: Machines) -> 
         check_only_writer(machines, second)
         writer.wait_for_more()
         for node in (first, second):
-            machines.lab.cut(node, 3, networks=("san2",))
+            machines.lab.partition(node, 3, networks=("san2",))
         machines.until("the other path has failed", lambda: active_paths(machines, second) == 2)
         writer.wait_for_more()
         machines.until_complete(voters=3)
@@ -230,7 +230,7 @@ def test_owner_that_is_cut_off_while_it_writes_loses_nothing(machines: Machines)
     first, second = settle(machines)
     move(machines, second)
     with writing(machines, second) as writer:
-        machines.lab.cut(first, second)
+        machines.lab.partition(first, second)
         machines.until("the group has moved", lambda: owner(machines, on=first) == first)
         check_only_writer(machines, first)
         assert writer.process.poll() is not None
@@ -247,7 +247,7 @@ def test_waiting_writes_of_an_owner_that_was_paused_never_reach_the_disk(machine
     first, second = settle(machines)
     move(machines, second)
     with writing(machines, second) as writer:
-        machines.lab.cut(second, 3)
+        machines.lab.partition(second, 3)
         machines.until("multipath keeps the writes", lambda: active_paths(machines, second) == 0)
         machines.lab.freeze(second)
         machines.until("the group has moved", lambda: owner(machines, on=first) == first)
@@ -301,7 +301,7 @@ def test_group_that_requires_fencing_moves_when_debians_agent_has_switched_the_o
         machines.quorate("fence", "create", "bmc", "--agent", "fence_redfish", "--node", f"node{second}=1", *given)
         machines.quorate("group", "set", "files", "required_proof=fenced")
         with writing(machines, second) as writer:
-            machines.lab.cut(first, second)
+            machines.lab.partition(first, second)
             machines.until("the group has moved", lambda: owner(machines, on=first) == first)
             assert (controller.resets, machines.is_running(second)) == (["ForceOff"], False)
             writer.check_on(first)

@@ -45,7 +45,7 @@ def test_machines_and_the_test_skip_the_same_idle_time(machines: Machines) -> No
 
 def test_cut_delay_and_loss_concern_only_the_chosen_network(machines: Machines) -> None:
     lab, second = machines.lab, machines.lab.machine(2)
-    lab.cut(1, 2, networks=("san1",))
+    lab.partition(1, 2, networks=("san1",))
     lab.virtual.delay(second, second.networks[:1], 0, 100)
     lab.virtual.delay(second, second.networks[1:2], 200, 0)
     assert [_reaches(machines, f"10.77.{network}.2") for network in (1, 2, 5, 6)] == [False, True, False, True]

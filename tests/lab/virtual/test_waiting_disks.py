@@ -74,7 +74,7 @@ def test_groups_on_drbd_and_iscsi_survive_an_outage_of_ten_seconds(disk: Written
     machines.run(owner, "ls /srv/data/lost+found/check /srv/shared/lost+found/check")
 
     end_s = machines.now_s() + OUTAGE_S
-    machines.lab.silence(("a", "b", "san1"))
+    machines.lab.partition_all(("a", "b", "san1"))
     machines.until("the disks wait", lambda: machines.now_s() >= end_s - OUTAGE_S / 2, every_s=0.1)
     written = len(disk.reports(owner)), len(beacons.of("shared"))
     machines.until("the outage is over", lambda: machines.now_s() >= end_s, every_s=0.05)
@@ -96,7 +96,7 @@ def test_node_whose_shared_disk_hangs_is_reset_and_its_group_moves(disk: Written
     owner = 3 - other
     add_shared(beacons, owner)
     boot = machines.boot_id(owner)
-    machines.lab.cut(owner, 3, networks=("san1",))
+    machines.lab.partition(owner, 3, networks=("san1",))
     beacons.until_on("shared", other)  # sooner than iSCSI reports an error
     beacons.check_file("shared", other, STEPS)
     machines.until_booted_again(owner, boot)

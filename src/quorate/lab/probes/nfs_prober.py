@@ -23,7 +23,7 @@ from quorate.runtime.clock import boot_time_s
 
 INTERVAL_S: Final = 0.05
 TIMEOUT_S: Final = 0.5
-LINE: Final = "{:9d}\n"
+LINE_FORMAT: Final = "{:9d}\n"
 
 
 def main(arguments: list[str]) -> None:
@@ -46,7 +46,7 @@ def main(arguments: list[str]) -> None:
             began_s, result = boot_time_s(), "ok"
             try:
                 file = file or NfsFile(host, int(port), str(given.file.parent), given.file.name, timeout_s=TIMEOUT_S)
-                line = LINE.format(confirmed).encode()
+                line = LINE_FORMAT.format(confirmed).encode()
                 file.write(confirmed * len(line), line)
                 confirmed += 1
             except OSError as problem:

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
-NODE_LIMIT_CHARACTERS: Final = 64
+MAX_NODE_CHARACTERS: Final = 64
 
 ProbeResult = tuple[str, str]
 """A probe's result, and the name of the node that responded."""
@@ -25,15 +25,15 @@ class ProbeProtocol:
     """
 
     request: bytes
-    read: Callable[[bytes, bool], ProbeResult | None]
+    parse: Callable[[bytes, bool], ProbeResult | None]
 
 
-def web_page(host: str) -> ProbeProtocol:
+def http_probe(host: str) -> ProbeProtocol:
     """Return a probe that requests a web server's root page."""
-    return ProbeProtocol(f"GET / HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n".encode(), read_web_page)
+    return ProbeProtocol(f"GET / HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n".encode(), parse_http_response)
 
 
-def query(text: str) -> ProbeProtocol:
+def postgresql_probe(text: str) -> ProbeProtocol:
     """Return a probe that runs a PostgreSQL query, as the user `postgres` without a password.
 
     The query is pipelined behind the startup message (PostgreSQL, "Frontend/Backend Protocol", "Start-up" and "Simple
@@ -42,10 +42,10 @@ def query(text: str) -> ProbeProtocol:
     names = b"user\0postgres\0database\0postgres\0\0"
     start = struct.pack("!ii", 8 + len(names), 3 << 16) + names
     words = text.encode() + b"\0"
-    return ProbeProtocol(start + b"Q" + struct.pack("!i", 4 + len(words)) + words, read_query_result)
+    return ProbeProtocol(start + b"Q" + struct.pack("!i", 4 + len(words)) + words, parse_query_response)
 
 
-def read_web_page(response: bytes, ended: bool) -> ProbeResult | None:
+def parse_http_response(response: bytes, ended: bool) -> ProbeResult | None:
     """Parse an HTTP response into the result and the node's name. Return None if it is incomplete."""
     head, separator, body = response.partition(b"\r\n\r\n")
     lines = head.split(b"\r\n")
@@ -58,7 +58,7 @@ def read_web_page(response: bytes, ended: bool) -> ProbeResult | None:
     return "ok" if lines[0].split(b" ")[1:2] == [b"200"] else "status", _first_word(body)
 
 
-def read_query_result(response: bytes, ended: bool) -> ProbeResult | None:
+def parse_query_response(response: bytes, ended: bool) -> ProbeResult | None:
     """Parse PostgreSQL's messages into the result and the node's name. Return None if they are incomplete."""
     node, rest = "", response
     while len(rest) >= 5:
@@ -80,4 +80,4 @@ def read_query_result(response: bytes, ended: bool) -> ProbeResult | None:
 
 def _first_word(text: bytes) -> str:
     words = text.decode(errors="replace").split(maxsplit=1)
-    return words[0][:NODE_LIMIT_CHARACTERS] if words else ""
+    return words[0][:MAX_NODE_CHARACTERS] if words else ""

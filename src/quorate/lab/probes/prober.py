@@ -34,7 +34,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from quorate.lab.probes.probe_answers import ProbeProtocol, query, web_page
+from quorate.lab.probes.probe_answers import ProbeProtocol, http_probe, postgresql_probe
 from quorate.runtime.clock import boot_time_s
 
 MAX_RESPONSE_BYTES: Final = 65536
@@ -47,7 +47,7 @@ class Settings:
 
     host: str
     port: int
-    every_s: float
+    interval_s: float
     timeout_s: float
     record: Path
     protocol: ProbeProtocol
@@ -89,7 +89,7 @@ class Prober:
             if not self._stopping and now >= due_s:
                 self._open(now)
                 # Skip missed ticks, because a burst of requests would measure nothing.
-                due_s += self._settings.every_s * (1 + math.floor((now - due_s) / self._settings.every_s))
+                due_s += self._settings.interval_s * (1 + math.floor((now - due_s) / self._settings.interval_s))
             wakes = [] if self._stopping else [due_s]
             if self._in_flight:
                 wakes.append(self._in_flight[0].sent_s + self._settings.timeout_s)
@@ -101,7 +101,7 @@ class Prober:
                     self._selector.unregister(self._stop_read)
             now = boot_time_s()
             while self._in_flight and now >= self._in_flight[0].sent_s + self._settings.timeout_s:
-                self._decide(self._in_flight[0], "limit")
+                self._finish(self._in_flight[0], "limit")
         os.close(self._file)
 
     def _open(self, now: float) -> None:
@@ -112,13 +112,13 @@ class Prober:
         self._selector.register(probe.socket, selectors.EVENT_WRITE, probe)
         code = probe.socket.connect_ex(self._address)
         if code not in {0, errno.EINPROGRESS}:
-            self._decide(probe, _error_name(code))
+            self._finish(probe, _error_name(code))
 
     def _advance(self, probe: _Probe) -> None:
         try:
             if not probe.is_sent:
                 if code := probe.socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
-                    self._decide(probe, _error_name(code))
+                    self._finish(probe, _error_name(code))
                     return
                 probe.socket.send(self._settings.protocol.request)
                 probe.is_sent = True
@@ -128,15 +128,15 @@ class Prober:
         except BlockingIOError:
             return
         except OSError as problem:
-            self._decide(probe, _error_name(problem.errno or 0))
+            self._finish(probe, _error_name(problem.errno or 0))
             return
         probe.response += data
         ended = not data or len(probe.response) > MAX_RESPONSE_BYTES
-        parsed = self._settings.protocol.read(bytes(probe.response), ended)
+        parsed = self._settings.protocol.parse(bytes(probe.response), ended)
         if parsed is not None:
-            self._decide(probe, *parsed)
+            self._finish(probe, *parsed)
 
-    def _decide(self, probe: _Probe, result: str, node: str = "") -> None:
+    def _finish(self, probe: _Probe, result: str, node: str = "") -> None:
         latency_s = boot_time_s() - probe.sent_s
         self._selector.unregister(probe.socket)
         probe.socket.close()
@@ -178,7 +178,7 @@ def main(arguments: list[str]) -> None:
     if not 0 < given.every_ms <= given.limit_ms:
         parser.error("--every-ms must be more than 0 and at most --limit-ms")
     host = host.strip("[]")
-    protocol = query(given.query) if given.query else web_page(host)
+    protocol = postgresql_probe(given.query) if given.query else http_probe(host)
     settings = Settings(host, int(port), given.every_ms / 1000, given.limit_ms / 1000, given.record, protocol)
     Prober(settings).run()
 

@@ -43,7 +43,7 @@ def probing(
         lab.backend.network_command(machine, argv), env=environment, stdin=subprocess.DEVNULL, start_new_session=True
     )
     try:
-        _wait_for_begin(prober, path, size_before)
+        _wait_for_start(prober, path, size_before)
         yield
     finally:
         prober.terminate()
@@ -52,7 +52,7 @@ def probing(
         raise LabError("prober_failed", status=code, file=path)
 
 
-def _wait_for_begin(prober: subprocess.Popen[bytes], path: Path, size_before: int) -> None:
+def _wait_for_start(prober: subprocess.Popen[bytes], path: Path, size_before: int) -> None:
     deadline_s = time.monotonic() + START_TIMEOUT_S
     while not (path.exists() and path.stat().st_size > size_before):
         if prober.poll() is not None or time.monotonic() >= deadline_s:

@@ -21,7 +21,7 @@ PROGRAM_TIMEOUT_S: Final = 10.0
 
 
 @dataclass(frozen=True, slots=True, order=True)
-class Part:
+class MachineItem:
     """One item on a machine, such as a mount. `kind` is the kind of resource handle, if one exists for it."""
 
     kind: str
@@ -29,14 +29,14 @@ class Part:
     pid: int = 0
 
 
-def take_picture() -> frozenset[Part]:
+def take_snapshot() -> frozenset[MachineItem]:
     """Return all items on this machine that a resource could have created."""
     return frozenset(
         (*_processes(), *_network(), *_mounts(), *_lines("packet filter", "nft", "list", "ruleset"), *_units())
     )
 
 
-def _processes() -> Iterator[Part]:
+def _processes() -> Iterator[MachineItem]:
     for directory in Path("/proc").iterdir():
         if not directory.name.isdigit() or int(directory.name) == os.getpid():
             continue
@@ -46,39 +46,39 @@ def _processes() -> Iterator[Part]:
         except OSError:
             continue  # the process has already exited
         if cmdline and state != "Z" and not any(own in cmdline for own in OWN_PROCESSES):
-            yield Part("process", cmdline, int(directory.name))
+            yield MachineItem("process", cmdline, int(directory.name))
 
 
-def _network() -> Iterator[Part]:
+def _network() -> Iterator[MachineItem]:
     for link in _json("ip", "-json", "address", "show"):
-        yield Part("interface", str(link["ifname"]))
+        yield MachineItem("interface", str(link["ifname"]))
         for address in link["addr_info"]:
-            yield Part("address", f"{address['local']}/{address['prefixlen']} on {link['ifname']}")
+            yield MachineItem("address", f"{address['local']}/{address['prefixlen']} on {link['ifname']}")
     for version in ("-4", "-6"):
         for route in _json("ip", version, "-json", "route", "show", "table", "all"):
             if route.get("protocol") != "kernel":  # the kernel creates routes for each address
                 target = " ".join(str(route[key]) for key in ("gateway", "dev") if key in route)
-                yield Part("route", f"{route['dst']} by {target}")
+                yield MachineItem("route", f"{route['dst']} by {target}")
 
 
-def _mounts() -> Iterator[Part]:
-    return (Part("mount", f"{mount.source} on {mount.point}") for mount in all_mounts())
+def _mounts() -> Iterator[MachineItem]:
+    return (MachineItem("mount", f"{mount.source} on {mount.point}") for mount in all_mounts())
 
 
-def _units() -> Iterator[Part]:
+def _units() -> Iterator[MachineItem]:
     if Path("/run/systemd/system").exists():
         for part in _lines("unit", "systemctl", "list-units", "--state=active,activating", "--plain", "--no-legend"):
             if (unit := part.description.split()[0]).endswith((".service", ".socket", ".timer")):
-                yield Part("unit", unit)
+                yield MachineItem("unit", unit)
 
 
-def _lines(kind: str, *argv: str) -> Iterator[Part]:
+def _lines(kind: str, *argv: str) -> Iterator[MachineItem]:
     """Yield one item per output line of a program, or nothing if the program is missing."""
     try:
         done = subprocess.run(argv, capture_output=True, text=True, check=False, timeout=PROGRAM_TIMEOUT_S)
     except (OSError, subprocess.TimeoutExpired):
         return
-    yield from (Part(kind, line.strip()) for line in done.stdout.splitlines() if line.strip())
+    yield from (MachineItem(kind, line.strip()) for line in done.stdout.splitlines() if line.strip())
 
 
 def _json(*argv: str) -> list[dict[str, Any]]:

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.lab.backends import base_environment
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT, LabError
 from quorate.lab.privileges import can_use_namespaces
 from quorate.lab.type_check.trial import TrialEvent, TrialRequest
@@ -46,7 +46,7 @@ def check_on_machine(
             target = f"{SHARED_POINT}/{file.name}"
         return tuple(run_trial_on(lab, target, properties, say))
     finally:
-        clear(lab.directory)
+        destroy_lab(lab.directory)
 
 
 def run_trial_on(

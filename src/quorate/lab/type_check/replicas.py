@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final, Self
 
 from quorate.lab import backends
-from quorate.lab.cluster import Lab, clear
+from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import LabError
 from quorate.lab.privileges import can_use_namespaces
 from quorate.lab.scenario import PROGRAM, Scenario, prefer_own_programs
@@ -38,9 +38,9 @@ READY_TIMEOUT_S: Final = 120.0
 """Timeout until clients can write again, or until all replicas are in sync."""
 REACTION_S: Final = 5.0
 """The typical time for a cluster to react to the loss of a node."""
-RETURN_S: Final = 1.5
+CATCH_UP_S: Final = 1.5
 """The typical time for a small replica to catch up with the primary."""
-CHANGES: Final = 20
+MIN_WRITES: Final = 20
 """How many writes must be acknowledged after a failure."""
 FIRST_ATTEMPTS: Final = 3
 """Maximum attempts for the first write, before any failure is injected."""
@@ -137,7 +137,7 @@ class Clients:
     def can_write(self) -> bool:
         """Wait until more writes are acknowledged. Return False on timeout."""
         with self._changed:
-            wanted = len(self.acknowledged) + CHANGES
+            wanted = len(self.acknowledged) + MIN_WRITES
             return self._changed.wait_for(lambda: len(self.acknowledged) >= wanted, READY_TIMEOUT_S)
 
     def lost(self) -> set[int]:
@@ -160,7 +160,7 @@ class FaultInjector:
         self.failures = {
             "the group moves": self._move,
             "the primary loses power": self._power_loss,
-            "the primary is partitioned from the other nodes": self._cut,
+            "the primary is partitioned from the other nodes": self._partition,
             "the primary stalls, and wakes up beside the next one": self._freeze,
             "the processes of the primary are killed": self._kill,
             "a replica loses power": self._loss_of_replica,
@@ -177,8 +177,8 @@ class FaultInjector:
             roles = [replica.role for replica in group.replication.replicas] if group.replication is not None else []
             return group.state == "online" and sorted(roles) == [*["complete"] * (len(roles) - 1), "primary"]
 
-        self._scenario.until("all replicas follow", all_follow, READY_TIMEOUT_S)
-        self._scenario.forget_failures()
+        self._scenario.wait_until("all replicas follow", all_follow, READY_TIMEOUT_S)
+        self._scenario.reset_failures()
 
     def _show(self) -> GroupView:
         return decode(encode(self._scenario.cli_json("group", "show", self._group)), GroupView)
@@ -189,7 +189,7 @@ class FaultInjector:
         return "; ".join((found.headline, *found.why_not_running, *found.waits_for))
 
     def _owner(self) -> str:
-        self._scenario.until("the group is online", lambda: self._show().state == "online", READY_TIMEOUT_S)
+        self._scenario.wait_until("the group is online", lambda: self._show().state == "online", READY_TIMEOUT_S)
         return self._show().owner
 
     def _others(self, node: str) -> list[str]:
@@ -211,10 +211,10 @@ class FaultInjector:
         self._lab.power_on(owner, PROGRAM)
 
     @contextlib.contextmanager
-    def _cut(self) -> Iterator[None]:
+    def _partition(self) -> Iterator[None]:
         owner = self._owner()
         for other in self._others(owner):  # clients still reach the primary
-            self._lab.cut(owner, other)
+            self._lab.partition(owner, other)
         yield
         self._lab.heal()
 
@@ -252,11 +252,13 @@ class FaultInjector:
     def _loss_during_return(self) -> Iterator[None]:
         previous = self._owner()
         self._lab.power_off(previous)
-        self._scenario.until("another node has the group", lambda: self._owner() != previous, READY_TIMEOUT_S)
+        self._scenario.wait_until("another node has the group", lambda: self._owner() != previous, READY_TIMEOUT_S)
         current = self._owner()
         self._lab.power_on(previous, PROGRAM)
-        self._scenario.until("the previous primary is back", lambda: self._is_up(previous), READY_TIMEOUT_S, eager=True)
-        time.sleep(self._choose.uniform(0.0, RETURN_S))
+        self._scenario.wait_until(
+            "the previous primary is back", lambda: self._is_up(previous), READY_TIMEOUT_S, eager=True
+        )
+        time.sleep(self._choose.uniform(0.0, CATCH_UP_S))
         self._lab.power_off(current)
         self._lab.power_on(current, PROGRAM)
         yield
@@ -307,9 +309,9 @@ def check_replicas(
         clients.try_commands()
         with clients:
             trial = FaultInjector(scenario, GROUP, random.Random(seed))
-            return let_fail(trial, clients, rounds, say, may_lose=not manifest.keeps_acknowledged_changes)
+            return inject_failures(trial, clients, rounds, say, may_lose=not manifest.keeps_acknowledged_changes)
     finally:
-        clear(lab.directory)
+        destroy_lab(lab.directory)
 
 
 def create_group(scenario: Scenario, manifest: Manifest, options: Sequence[str]) -> None:
@@ -324,7 +326,7 @@ def create_group(scenario: Scenario, manifest: Manifest, options: Sequence[str])
     scenario.cli(1, "group", "start", GROUP, "--wait", "--timeout", "50")  # reports why before it is killed
 
 
-def let_fail(
+def inject_failures(
     trial: FaultInjector, clients: Clients, rounds: int, say: Callable[[str], None], *, may_lose: bool = False
 ) -> tuple[TypeCheck, ...]:
     """Inject `rounds` failures while clients write, stopping at the first fault.

@@ -22,7 +22,7 @@ from typing import Final
 
 from quorate.adapters.process.launcher import Launcher
 from quorate.lab.backends import is_stopped
-from quorate.lab.type_check.machine_picture import Part, take_picture
+from quorate.lab.type_check.machine_picture import MachineItem, take_snapshot
 from quorate.lab.type_check.trial_context import LabContext
 from quorate.model.base import Value, decode, encode
 from quorate.model.problems import Refused
@@ -46,12 +46,12 @@ EFFECT_TIMEOUT_S: Final = 2.0
 """Timeout for a program's exit to be reported, or for the kernel to remove something."""
 INTERRUPTIONS: Final = (0.0, 0.3, 0.7)
 """The points at which a start is interrupted, as fractions of its normal duration."""
-VALUES_LIMIT: Final = 8
+MAX_INVALID_VALUES: Final = 8
 """Maximum number of properties that get an invalid value."""
 
 SHARED_DIRECTORIES: Final = ("/home", "/mnt", "/opt", "/root", "/srv", "/usr", "/var/cache", "/var/spool", "/var/www")
 """Host directories that a machine without its own disk would modify."""
-SOLVED_BY_UNKNOWN: Final = 'add "unknown" to handle_kinds. Then the group starts elsewhere only after proof'
+UNKNOWN_HANDLE_REMEDY: Final = 'add "unknown" to handle_kinds. Then the group starts elsewhere only after proof'
 
 
 class TrialRequest(Value, frozen=True, kw_only=True):
@@ -67,7 +67,7 @@ class TrialEvent(Value, frozen=True, kw_only=True):
     result: TypeCheck | None = None
 
 
-class Broken(Exception):
+class RuleViolation(Exception):
     """Raised if a type violates a rule. The message says how, and `remedy` tells the author what to do."""
 
     def __init__(self, fault: str, remedy: str = "") -> None:
@@ -80,7 +80,7 @@ class NotApplicable(Exception):
 
 
 class Trial:
-    """The conformance test of one resource type. Each rule is a method that raises `Broken`."""
+    """The conformance test of one resource type. Each rule is a method that raises `RuleViolation`."""
 
     def __init__(self, kind: type[ResourceType], properties: Mapping[str, PropertyValue], launcher: Launcher) -> None:
         self._kind = kind
@@ -88,32 +88,34 @@ class Trial:
         self._properties = complete_properties(kind.manifest, properties)
         self._secrets = secret_values(kind.manifest, properties)
         self._launcher = launcher
-        self._before = take_picture()
+        self._before = take_snapshot()
         self._start_s = 0.0
         """How long a normal start takes."""
-        self._stays: list[Part] = []
+        self._leftovers: list[MachineItem] = []
         """What remained after all programs were killed, and so would outlive the node."""
         self._context: LabContext | None = None
 
     # Rules, in the order of their checks ------------------------------------------------------------------------------
 
-    async def starts(self) -> None:
+    async def check_start_and_stop(self) -> None:
         """The resource starts, is healthy, and stops without a trace."""
         resource = await self._new()
         if found := await self._call(resource, "probe"):
-            raise Broken(f"probe found something before the start: {found}", "let probe look only at this resource")
+            raise RuleViolation(
+                f"probe found something before the start: {found}", "let probe look only at this resource"
+            )
         await self._require_nothing("after open and probe", "let open and probe start nothing")
         if await self._is_alive(resource):
-            raise Broken("is_alive returned True before the start", "let is_alive look only at this resource")
+            raise RuleViolation("is_alive returned True before the start", "let is_alive look only at this resource")
         began_s = time.monotonic()
         await self._come_online(resource)
         self._start_s = time.monotonic() - began_s
         await self._call(resource, "offline")
         if await self._is_alive(resource):
-            raise Broken("is_alive returned True after offline", "let is_alive look only at this resource")
+            raise RuleViolation("is_alive returned True after offline", "let is_alive look only at this resource")
         await self._require_nothing("after offline", "let offline remove everything that online creates")
 
-    async def repeats(self) -> None:
+    async def check_idempotence(self) -> None:
         """A second start or stop changes nothing, and the resource can start again after a stop."""
         resource = await self._new()
         await self._come_online(resource)
@@ -136,9 +138,9 @@ class Trial:
             is_reported = await _until(lambda: bool(context.failures or context.suspicions))
             if not is_reported and await self._is_alive(resource):
                 remedy = "report the end with context.report_failure, or let is_alive return False"
-                raise Broken("is_alive returned True after all programs had been killed", remedy)
+                raise RuleViolation("is_alive returned True after all programs had been killed", remedy)
 
-    async def notices_freeze(self) -> None:
+    async def check_freeze_detection(self) -> None:
         """A frozen program is detected."""
         async with self._online() as (resource, programs):
             if not programs:
@@ -146,14 +148,14 @@ class Trial:
             _signal(programs, signal.SIGSTOP)
             await _until(lambda: all(map(is_stopped, filter(None, programs))))  # until then, it can still respond
             alive: object = False
-            with contextlib.suppress(Broken):
+            with contextlib.suppress(RuleViolation):
                 alive = await self._call(resource, "is_alive")
             await self._call(resource, "terminate")
             if alive:
                 remedy = "let is_alive send a request to the program, or create the resource with --health-check"
-                raise Broken("is_alive returned True although all programs were frozen", remedy)
+                raise RuleViolation("is_alive returned True although all programs were frozen", remedy)
 
-    async def survives_interruption(self) -> None:
+    async def check_interrupted_start(self) -> None:
         """The resource starts again if everything was killed during its start."""
         for part in INTERRUPTIONS:
             interrupted = await self._new()
@@ -176,26 +178,28 @@ class Trial:
             "after an interrupted start", "let online and terminate remove what a crash has left"
         )
 
-    async def declares_what_stays(self) -> None:
+    async def check_declared_handles(self) -> None:
         """The manifest declares everything that outlives the node."""
         await self._come_online(await self._new())
         await self._kill_all()
         left = await self._left()
         outside = [part for part in left if part.kind == "process"]
-        self._stays = [part for part in left if part.kind != "process"]
+        self._leftovers = [part for part in left if part.kind != "process"]
         await self._call(await self._new(), "terminate")
         if outside:
-            raise Broken(
+            raise RuleViolation(
                 f"a program outlived the resource host: {_describe(outside)}", "start it with context.processes"
             )
-        if self._stays and self._kind.manifest.required_proof == "lease":
-            raise Broken(f"the end of all programs left this behind: {_describe(self._stays)}", SOLVED_BY_UNKNOWN)
+        if self._leftovers and self._kind.manifest.required_proof == "lease":
+            raise RuleViolation(
+                f"the end of all programs left this behind: {_describe(self._leftovers)}", UNKNOWN_HANDLE_REMEDY
+            )
         await self._require_nothing(
             "after a crash and terminate of a new instance",
             "a new instance has no variables of the previous one: let terminate look for what is left",
         )
 
-    async def obeys_lease(self) -> None:
+    async def check_lease(self) -> None:
         """Without a lease, the resource does not start."""
         if KERNEL_ENFORCED_KINDS.isdisjoint(self._kind.manifest.handle_kinds):
             raise NotApplicable
@@ -204,26 +208,28 @@ class Trial:
         self._context.has_lease = False
         try:
             await self._call(resource, "online")
-        except Broken:
+        except RuleViolation:
             await self._call(resource, "terminate")
         else:
             # Some resources, like scheduled jobs, start their programs later. They work with nothing on the machine.
             if await self._left() or not await self._is_alive(resource):
                 remedy = "start programs with context.processes, and do not catch its errors"
-                raise Broken("online succeeded although the node had no lease", remedy)
+                raise RuleViolation("online succeeded although the node had no lease", remedy)
             await self._call(resource, "terminate")
         await self._require_nothing("after a start without a lease", "start programs with context.processes")
 
-    async def needs_its_proof(self) -> None:
+    async def check_required_proof(self) -> None:
         """The type does not demand more proof than necessary."""
-        if self._kind.manifest.required_proof != "lease" and not self._stays:
+        if self._kind.manifest.required_proof != "lease" and not self._leftovers:
             remedy = "if this is always so, remove the other kinds from handle_kinds, so that no fencing is necessary"
-            raise Broken("nothing was left after the end of all programs, but the type demands a proof", remedy)
+            raise RuleViolation("nothing was left after the end of all programs, but the type demands a proof", remedy)
 
-    async def refuses_wrong_values(self) -> None:
+    async def check_invalid_values(self) -> None:
         """Invalid values give an error with a reason, and leave nothing behind."""
-        for definition in [one for one in self._kind.manifest.properties if one.name in self._given][:VALUES_LIMIT]:
-            wrong = _wrong_value(definition)
+        for definition in [one for one in self._kind.manifest.properties if one.name in self._given][
+            :MAX_INVALID_VALUES
+        ]:
+            wrong = _invalid_value(definition)
             try:
                 properties = complete_properties(self._kind.manifest, {**self._given, definition.name: wrong})
             except Refused:
@@ -236,7 +242,7 @@ class Trial:
                 pass
             except Exception as problem:
                 what = f"{definition.name}={wrong}: online raised {problem!r}"
-                raise Broken(what, "raise CannotComeOnlineHere or ResourceFailed with a sentence") from problem
+                raise RuleViolation(what, "raise CannotComeOnlineHere or ResourceFailed with a sentence") from problem
             await self._call(resource, "terminate")
             await self._require_nothing(
                 f"after a start with {definition.name}={wrong}", "let terminate remove everything"
@@ -253,7 +259,7 @@ class Trial:
         with contextlib.suppress(Exception):
             await self._call(await self._new(), "terminate")
         await self._kill_all()
-        _signal([part.pid for part in take_picture() - self._before], signal.SIGKILL)
+        _signal([part.pid for part in take_snapshot() - self._before], signal.SIGKILL)
 
     async def _new(self, properties: Mapping[str, PropertyValue] | None = None) -> ResourceType:
         """Return a new instance of the type, as a new resource host would create it."""
@@ -267,26 +273,28 @@ class Trial:
         return resource
 
     async def _call(self, resource: ResourceType, method: str) -> object:
-        """Call a method of the type. Raise `Broken` if it fails or times out."""
+        """Call a method of the type. Raise `RuleViolation` if it fails or times out."""
         function: Callable[[], Awaitable[object]] = getattr(resource, method)
         try:
             with end_if_blocked(CALL_TIMEOUT_S + EFFECT_TIMEOUT_S):
                 async with asyncio.timeout(CALL_TIMEOUT_S):
                     return await function()
         except TimeoutError:
-            raise Broken(f"{method} did not return within {CALL_TIMEOUT_S:g} s") from None
+            raise RuleViolation(f"{method} did not return within {CALL_TIMEOUT_S:g} s") from None
         except (ResourceProblem, FacilityError) as problem:
-            raise Broken(f"{method} failed: {problem}") from problem
+            raise RuleViolation(f"{method} failed: {problem}") from problem
         except Blocked:
-            raise Broken(f"{method} blocked the event loop", "use await for everything that takes time") from None
+            raise RuleViolation(
+                f"{method} blocked the event loop", "use await for everything that takes time"
+            ) from None
         except Exception as problem:
-            raise Broken(f"{method} raised {problem!r}") from problem
+            raise RuleViolation(f"{method} raised {problem!r}") from problem
 
     async def _is_alive(self, resource: ResourceType) -> bool:
         """Return the result of `is_alive`. A type may raise ResourceFailed instead of False, to give a reason."""
         try:
             return bool(await self._call(resource, "is_alive"))
-        except Broken as broken:
+        except RuleViolation as broken:
             if isinstance(broken.__cause__, ResourceFailed):
                 return False
             raise
@@ -295,7 +303,7 @@ class Trial:
         await self._call(resource, "online")
         for check in ("looks_alive", "is_alive"):
             if await self._call(resource, check) is not True:
-                raise Broken(
+                raise RuleViolation(
                     f"{check} did not return True after online", "let online return only when the resource works"
                 )
 
@@ -304,7 +312,7 @@ class Trial:
         """Run a resource, and yield it with the PIDs of its processes."""
         resource = await self._new()
         await self._come_online(resource)
-        yield resource, [part.pid for part in take_picture() - self._before if part.kind == "process"]
+        yield resource, [part.pid for part in take_snapshot() - self._before if part.kind == "process"]
         await self._call(resource, "terminate")
 
     async def _kill_all(self) -> None:
@@ -316,14 +324,14 @@ class Trial:
             await self._context.mounts.cut_all()
             await self._context.addresses.remove_all()
 
-    async def _left(self) -> list[Part]:
+    async def _left(self) -> list[MachineItem]:
         """Return what is new on the machine, after giving the kernel a moment to clean up."""
-        await _until(lambda: take_picture() <= self._before)
-        return sorted(take_picture() - self._before)
+        await _until(lambda: take_snapshot() <= self._before)
+        return sorted(take_snapshot() - self._before)
 
     async def _require_nothing(self, moment: str, remedy: str) -> None:
         if left := await self._left():
-            raise Broken(f"this was left {moment}: {_describe(left)}", remedy)
+            raise RuleViolation(f"this was left {moment}: {_describe(left)}", remedy)
 
     async def refresh_addresses(self) -> None:
         """Keep extending the lifetimes of addresses, as a resource host's watchdog thread does."""
@@ -333,7 +341,7 @@ class Trial:
                 self._context.address_table.refresh(boot_time_s(), PROLONG_INTERVAL_S)
 
 
-def _wrong_value(definition: PropertyDefinition) -> PropertyValue:
+def _invalid_value(definition: PropertyDefinition) -> PropertyValue:
     """Return a well-formed value that cannot work."""
     if definition.kind in (PropertyKind.INTEGER, PropertyKind.NUMBER):
         return definition.maximum if definition.maximum is not None else 2**31 - 1
@@ -349,7 +357,7 @@ def _signal(pids: list[int], number: signal.Signals) -> None:
                 os.kill(pid, number)
 
 
-def _describe(parts: list[Part]) -> str:
+def _describe(parts: list[MachineItem]) -> str:
     return "; ".join(f"{part.kind} {part.description}" for part in parts[:5])
 
 
@@ -370,11 +378,17 @@ async def run_trial(
     launcher = Launcher()
     trial = Trial(kind, properties, launcher)
     refreshing = start_task(trial.refresh_addresses(), "addresses")
-    advice = (trial.notices_freeze, trial.needs_its_proof)
+    advice = (trial.check_freeze_detection, trial.check_required_proof)
     rules = (
-        *(trial.starts, trial.repeats, trial.check_exit_detection, trial.notices_freeze, trial.survives_interruption),
-        trial.obeys_lease,
-        *(trial.declares_what_stays, trial.needs_its_proof, trial.refuses_wrong_values),
+        *(
+            trial.check_start_and_stop,
+            trial.check_idempotence,
+            trial.check_exit_detection,
+            trial.check_freeze_detection,
+            trial.check_interrupted_start,
+        ),
+        trial.check_lease,
+        *(trial.check_declared_handles, trial.check_required_proof, trial.check_invalid_values),
     )
     for rule in rules:
         words = (rule.__doc__ or "").strip().rstrip(".")
@@ -386,12 +400,12 @@ async def run_trial(
         except NotApplicable:
             await trial.clean_up()
             continue
-        except Broken as broken:
+        except RuleViolation as broken:
             fault = "; the last log line: ".join((str(broken), *trial.last_line()))
             result = TypeCheck(rule=name, fault=fault, remedy=broken.remedy, advice=rule in advice)
             await trial.clean_up()
         report(TrialEvent(result=result))
-        if rule == trial.starts and result.fault:
+        if rule == trial.check_start_and_stop and result.fault:
             break
     refreshing.cancel()
     launcher.close()

@@ -18,8 +18,8 @@ from quorate.resource_host.lifecycle.program_reports import ProgramReports
 from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, json_response, refusal
 
 NODE: Final = "node1"
-KEYS: Final = "/v1/keys"
-STORED: Final = (f"{KEYS}/", "/v1/locks", "/v1/node-attributes/")
+KEYS_PATH: Final = "/v1/keys"
+STORED_PREFIXES: Final = (f"{KEYS_PATH}/", "/v1/locks", "/v1/node-attributes/")
 """The prefixes of the paths whose values are stored."""
 
 
@@ -52,19 +52,21 @@ class TrialCluster:
                 self.reports.finished()
             case "PUT", "/v1/progress" | "/v1/disks":
                 pass
-            case "GET", path if path == KEYS:
-                names_of_keys = [place[0].removeprefix(f"{KEYS}/") for place in self._stored if KEYS in place[0]]
+            case "GET", path if path == KEYS_PATH:
+                names_of_keys = [
+                    place[0].removeprefix(f"{KEYS_PATH}/") for place in self._stored if KEYS_PATH in place[0]
+                ]
                 return json_response(
                     [name for name in names_of_keys if name.startswith(request.query.get("prefix", ""))]
                 )
-            case method, path if path.startswith(STORED):
+            case method, path if path.startswith(STORED_PREFIXES):
                 return self._handle_stored(method, request)
             case method, path:
                 return refusal(404, error("program_path_unknown", method=method, path=path))
         return DONE
 
     def _handle_stored(self, method: str, request: ProgramRequest) -> ProgramAnswer:
-        path = request.path.replace(KEYS, "values", 1) if request.sender == "type" else request.path
+        path = request.path.replace(KEYS_PATH, "values", 1) if request.sender == "type" else request.path
         place = (path, *(f"{name}={value}" for name, value in sorted(request.query.items())))
         name, current = request.path.rpartition("/")[2], self._stored.get(place)
         version = current.version if current is not None else "0"

@@ -13,8 +13,8 @@ import click
 from quorate.cli.session import print_problem, refuse_options, required
 from quorate.cli.terminal import say, say_json
 from quorate.lab.backends import ROLES
-from quorate.lab.cluster import Lab, clear
-from quorate.lab.loopback import WEAK_ISOLATION, notices
+from quorate.lab.cluster import Lab, destroy_lab
+from quorate.lab.loopback import WEAK_ISOLATION, limitations
 from quorate.lab.plan import (
     NETWORKS,
     PROFILES,
@@ -26,7 +26,7 @@ from quorate.lab.plan import (
     parse_networks,
 )
 from quorate.lab.privileges import can_use_namespaces
-from quorate.lab.qemu import USUAL_SLOW
+from quorate.lab.qemu import DEFAULT_SLOWDOWN
 from quorate.model.shown_text import counted
 
 F = TypeVar("F", bound=Callable[..., object])
@@ -93,7 +93,7 @@ def lab() -> None:
     type=click.IntRange(1, 100),
     metavar="FACTOR",
     help="Emulate the virtual machines, and let their clocks run up to FACTOR times more slowly. "
-    f"Default: use KVM if it works, and otherwise {USUAL_SLOW}. Implies --vm.",
+    f"Default: use KVM if it works, and otherwise {DEFAULT_SLOWDOWN}. Implies --vm.",
 )
 @_name_option
 def up(
@@ -122,7 +122,7 @@ def up(
     signal.signal(signal.SIGHUP, _interrupt)
     namespaces = can_use_namespaces() and not loopback
     if not namespaces:
-        say("\n".join(notices()))
+        say("\n".join(limitations()))
     made: Lab | None = None
     hardware, profile = Hardware(disks_mib, slow or 0) if vm else None, profile or ("wide" if vm else "default")
     if vm and namespaces:
@@ -141,13 +141,13 @@ def up(
         raise
     except BaseException:
         if made is not None:
-            clear(made.directory)
+            destroy_lab(made.directory)
         raise
 
 
 def _start_cluster(made: Lab) -> None:
     try:
-        recipe = made.recipe(say)
+        recipe = made.bootstrap(say)
         recipe.bring_up()
         recipe.wait_until_up()
     except LabError as failure:
@@ -168,7 +168,7 @@ def down(name: str) -> None:
     Example:
       quorate lab down
     """
-    current = clear(default_directory(name))
+    current = destroy_lab(default_directory(name))
     say(f"lab {name} is deleted" if current else f"there was no lab {name}")
 
 
@@ -255,10 +255,10 @@ def cut(
         Lab.find(name).heal()
     elif cuts_all:
         refuse_options("with --all", "one", "other", "one_way")
-        Lab.find(name).silence(networks)
+        Lab.find(name).partition_all(networks)
     else:
         ends = required(one, "ONE"), required(other, "OTHER")
-        Lab.find(name).cut(*ends, one_way=one_way, networks=networks)
+        Lab.find(name).partition(*ends, one_way=one_way, networks=networks)
 
 
 @lab.command()
@@ -283,7 +283,7 @@ def disk(name: str, node: str, disks: tuple[str, ...], what: str) -> None:
     found = Lab.find(name)
     if what in {"away", "back"}:
         refuse_options(f"with `{what}`", "disks")
-        found.storage(node, available=what == "back")
+        found.set_storage(node, available=what == "back")
         return
     for one in required(disks or None, "DISK"):
         found.virtual.set_failing(found.machine(node), one, failing=what == "fail")
