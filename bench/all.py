@@ -30,7 +30,7 @@ import curves
 from comparison import Run
 from figures import LEFT_OUT, MISSED, REPORT, SMALLEST, Figure
 from quorate.lab.cluster_start import idle_cores
-from quorate.model.base import Damaged, decode
+from quorate.model.base import CorruptData, decode
 from quorate.output.render import plain_lines
 
 DIRECTORY: Final = Path(__file__).parent
@@ -123,7 +123,7 @@ def main() -> int:
     stolen = dict[str, float]()
     try:
         kept = comparison.read(RESULTS)
-    except Damaged as damage:
+    except CorruptData as damage:
         print(f"a kept run cannot be read: {damage}; restore the file with git, or delete it", file=sys.stderr)
         return 2
     machine = this_machine()

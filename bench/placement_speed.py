@@ -18,7 +18,7 @@ from quorate.model import keys
 from quorate.model.base import Value, decode, encode, replace
 from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.nodes import NodeSpec
-from quorate.model.records import Change, KeyValue, Position, Put
+from quorate.model.records import KeyValue, Position, Put, WatchEvent
 from quorate.model.resources.workload import (
     GroupIntent,
     GroupSpec,
@@ -68,7 +68,7 @@ class World:
     def write(self, writes: Sequence[tuple[str, bytes | None]]) -> None:
         """Write to the replica, as a watch does."""
         self.revision += 1
-        changes = [Change(key, value, self.revision) for key, value in writes]
+        changes = [WatchEvent(key, value, self.revision) for key, value in writes]
         self.view.apply(Position(1, self.revision), changes)
 
     def touched(self) -> set[str]:

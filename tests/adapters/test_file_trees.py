@@ -17,7 +17,7 @@ from quorate.adapters import file_trees
 from quorate.adapters.file_trees import TreeChanging, TreeTooLarge, read_tree, tree_metadata, write_tree
 from quorate.adapters.sealing import decrypt, derive_key, keyed_digest, seal
 from quorate.model.backup.checkpoint import FileEntry, FileTree
-from quorate.model.base import Damaged, replace
+from quorate.model.base import CorruptData, replace
 from quorate.ports.secret_keys import CannotOpen
 from quorate.wire.file_tree import MAX_OBJECTS, MAX_SIZE_BYTES, TooManyFiles, pack_tree, unpack_tree
 
@@ -89,7 +89,7 @@ def test_tree_over_the_size_limit_and_damaged_saved_trees_are_refused(tmp_path: 
         read_tree(path, 2000)
     packed = pack_tree(read_tree(path, 4000))
     for bad in (packed[:-3], b"", b"no"):
-        with pytest.raises(Damaged):
+        with pytest.raises(CorruptData):
             unpack_tree(bad, "it")
 
 
@@ -130,7 +130,7 @@ ROOT = FileEntry(path="", kind="folder", mode=0o755)
     ],
 )
 def test_saved_tree_with_unsafe_paths_links_or_devices_is_refused(entries: tuple[FileEntry, ...]) -> None:
-    with pytest.raises(Damaged):
+    with pytest.raises(CorruptData):
         unpack_tree(pack_tree(FileTree(entries=entries)), "it")
 
 
@@ -183,10 +183,10 @@ def test_user_who_swaps_a_directory_for_a_symlink_cannot_read_or_change_files_of
 
 
 def test_tree_that_is_too_large_or_has_too_many_files_is_neither_saved_nor_restored() -> None:
-    with pytest.raises(Damaged, match="larger than"):
+    with pytest.raises(CorruptData, match="larger than"):
         unpack_tree(zlib.compress(b" " * (MAX_SIZE_BYTES + 1)), "it")
     many = b'{"entries":[' + b'{"path":"a","kind":"file"},' * MAX_OBJECTS
-    with pytest.raises(Damaged, match="too many files"):
+    with pytest.raises(CorruptData, match="too many files"):
         unpack_tree(zlib.compress(many), "it")
     file = FileEntry(path="a", kind="file")
     with pytest.raises(TooManyFiles):

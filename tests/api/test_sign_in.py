@@ -27,7 +27,7 @@ from quorate.control.execution import executor
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.line_limit import MAX_LINES
-from quorate.model.sessions import IDLE_S, LINK_S, SESSION_S
+from quorate.model.sessions import IDLE_TIMEOUT_S, LINK_TTL_S, SESSION_TTL_S
 from quorate.model.users import UserCertificate
 from quorate.wire.backup_archive import read_archive
 
@@ -147,7 +147,7 @@ async def test_link_signs_in_once_and_only_for_a_minute(console: Console, monkey
     assert await console.name_of(session)
     assert codes(await console.sign_in(code=code)) == {"link_used_up"}
     late, now_s = await link(), console.world.wall_time_s()
-    monkeypatch.setattr(console.world, "wall_time_s", lambda: now_s + LINK_S + 1)
+    monkeypatch.setattr(console.world, "wall_time_s", lambda: now_s + LINK_TTL_S + 1)
     assert codes(await console.sign_in(code=late)) == {"link_used_up"}
 
 
@@ -159,10 +159,10 @@ async def test_session_of_an_administrator_ends_without_use_and_those_of_others_
     ann, bob = [await console.session(name=name, password=PASSWORD) for name in ("ann", "bob")]
     began_s = console.world.wall_time_s()
     for later_s, expected in (
-        (IDLE_S - 60, ("ann", "bob")),
-        (2 * IDLE_S - 120, ("ann", "bob")),
-        (4 * IDLE_S, ("", "bob")),
-        (SESSION_S + 1, ("", "")),
+        (IDLE_TIMEOUT_S - 60, ("ann", "bob")),
+        (2 * IDLE_TIMEOUT_S - 120, ("ann", "bob")),
+        (4 * IDLE_TIMEOUT_S, ("", "bob")),
+        (SESSION_TTL_S + 1, ("", "")),
     ):
         monkeypatch.setattr(console.world, "wall_time_s", lambda at_s=began_s + later_s: at_s)
         assert (await console.name_of(ann), await console.name_of(bob)) == expected, later_s
@@ -226,7 +226,7 @@ async def test_people_sign_in_after_very_many_sessions_have_expired_and_each_del
     await console.set_password("ann")
     await console.session(name="ann", password=PASSWORD)
     await _copy_session(console, MAX_TXN_OPS + 1)
-    console.world.now_s += SESSION_S + 1
+    console.world.now_s += SESSION_TTL_S + 1
     assert await console.name_of(await console.session(name="ann", password=PASSWORD)) == "ann"
     assert len(console.world.view.sessions) < MAX_TXN_OPS
 

@@ -15,7 +15,7 @@ from quorate.model.base import Value, encode, replace
 from quorate.model.fencing import FenceDevice
 from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.nodes import ClusterSpec, NodeSpec
-from quorate.model.records import KeyValue, Position, Snapshot
+from quorate.model.records import KeyValue, Position, StoreSnapshot
 from quorate.model.resources.workload import Assignment, GroupIntent, GroupSpec, ResourceSpec
 from quorate.model.secret import Secret
 from quorate.node.config.paths import FilePaths
@@ -50,7 +50,7 @@ def write(root: Path) -> Path:
     path = FilePaths(root).store_snapshot
     path.parent.mkdir(parents=True)
     archive = build_archive(
-        Snapshot(Position(1, 9), tuple(items)), CLUSTER, "node1", "2026-01-01T00:00:00.000Z", "", "copy"
+        StoreSnapshot(Position(1, 9), tuple(items)), CLUSTER, "node1", "2026-01-01T00:00:00.000Z", "", "copy"
     )
     return write_backup(path, archive.manifest, archive.archive)
 

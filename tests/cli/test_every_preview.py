@@ -17,7 +17,7 @@ from quorate.model.drills import Drill
 from quorate.model.incident import Incident
 from quorate.model.membership import MemberRecord, SuspicionRecord
 from quorate.model.resources.registered_type import RegisteredType
-from quorate.model.sessions import SignedIn
+from quorate.model.sessions import ConsoleSession
 from quorate.model.topology import AdaptersStatus, AdapterStatus
 from quorate.model.users import UserCertificate
 from quorate.model.versions import Software
@@ -155,7 +155,7 @@ async def arrange(world: NodeInMemory) -> None:
     )
     ann = UserCertificate(name="ann", role="viewer", issued_at=world.wall_time(), expires_s=1_900_000_000)
     await world.put((f"{keys.USER}ab", ann))
-    signed_in = SignedIn(name="ann", role="viewer", began_s=1.0, until_s=2e9)
+    signed_in = ConsoleSession(name="ann", role="viewer", began_s=1.0, until_s=2e9)
     await world.put((f"{keys.SESSION}5e55", signed_in))
     await world.put((f"{keys.DRILL}d", Drill(id="d", kind="drain", node=2, requested_s=1.0)))
     incident = Incident(id="55", cause="node_lost", nodes=(2,), sentence="node2 failed", began_s=1.0, duration_ms=900)

@@ -13,7 +13,7 @@ from quorate.cli.main import main
 from quorate.cli.suggestions import ELSEWHERE
 from quorate.core.membership.quarantine import quarantine_threshold
 from quorate.model import keys
-from quorate.model.amounts import amount_text, read_amount
+from quorate.model.amounts import format_amount, parse_amount
 from quorate.model.membership import MemberRecord, NodeFailures
 
 
@@ -32,7 +32,7 @@ from quorate.model.membership import MemberRecord, NodeFailures
     ],
 )
 def test_times_and_sizes_are_read_with_their_units(text: str, unit: str, amount: float | None) -> None:
-    assert read_amount(text, unit) == amount
+    assert parse_amount(text, unit) == amount
 
 
 @pytest.mark.parametrize(
@@ -46,7 +46,7 @@ def test_times_and_sizes_are_read_with_their_units(text: str, unit: str, amount:
     ],
 )
 def test_amount_is_shown_in_the_largest_unit_that_keeps_it_exact(amount: int, unit: str, text: str) -> None:
-    assert amount_text(amount, unit) == text
+    assert format_amount(amount, unit) == text
 
 
 @pytest.mark.parametrize(

@@ -18,7 +18,7 @@ from quorate.model.base import decode, encode
 from quorate.model.enrolment import EnrolmentRequest, TokenRecord
 from quorate.model.problems import Refused
 from quorate.model.records import Put
-from quorate.model.shared_keys import KeyChange
+from quorate.model.shared_keys import KeyRotation
 from quorate.model.versions import LOWEST_RELEASE, RELEASE
 from quorate.wire.join_token import decode_token, secret_hash
 
@@ -116,7 +116,7 @@ def test_token_is_read_from_standard_input_or_a_file(tmp_path: Path, command: tu
 def test_token_is_outdated_after_the_shared_keys_were_replaced(line: CommandLine) -> None:
     """The token names a certificate authority that the nodes no longer have."""
     line.run("token", "create", "--quiet")
-    line.do(line.world.put((keys.KEY_CHANGE, KeyChange(number=2, step="done"))))
+    line.do(line.world.put((keys.KEY_CHANGE, KeyRotation(number=2, step="done"))))
     line.run("token", "create", "--quiet")
     assert sorted(token["state"] for token in listed(line)) == ["open", "outdated"]
 
@@ -145,7 +145,7 @@ def test_repeated_request_to_join_gets_no_keys_that_were_made_after_the_token(li
         return line.do(joining).node.node
 
     assert join() == join() == 4, "a machine asks again if the answer was lost"
-    line.do(world.put((keys.KEY_CHANGE, KeyChange(number=2))))
+    line.do(world.put((keys.KEY_CHANGE, KeyRotation(number=2))))
     with pytest.raises(Refused, match="already used"):
         join()
 
@@ -156,7 +156,7 @@ def test_nobody_can_join_with_an_outdated_token(line: CommandLine) -> None:
     key = token_key(decode_token(word).secret.hex())
     stored = line.do(line.world.store.read(keys=(key,))).get(key)
     check_token(line.world.view, stored, "node", "a-hash")
-    line.do(line.world.put((keys.KEY_CHANGE, KeyChange(number=2))))
+    line.do(line.world.put((keys.KEY_CHANGE, KeyRotation(number=2))))
     with pytest.raises(Refused) as caught:
         check_token(line.world.view, stored, "node", "a-hash")
     assert [problem.code for problem in caught.value.problems] == ["token_older_than_keys"]

@@ -15,7 +15,7 @@ from quorate.cli.main import main
 from quorate.cli.noun import PropertyCommand
 from quorate.model.common_properties import CLASSES
 from quorate.model.resources.dependency import parse_dependency
-from quorate.model.resources.properties import read_value, with_unit
+from quorate.model.resources.properties import parse_value, with_unit
 
 ADDRESS = ("resource", "create", "address", "--group", "web", "--type", "ip_address")
 FILE = """
@@ -45,7 +45,7 @@ def test_every_shown_time_size_and_word_can_be_typed() -> None:
         numbers = [number for number, _ in definition.named_numbers]
         numbers += [int(limit) for limit in (definition.minimum, definition.maximum) if limit and definition.unit]
         for number in numbers:
-            assert read_value(definition, with_unit(definition, number)) == number, definition.name
+            assert parse_value(definition, with_unit(definition, number)) == number, definition.name
 
 
 @pytest.mark.parametrize(

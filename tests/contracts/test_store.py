@@ -17,7 +17,7 @@ from servers.tcp_proxy import TcpProxy
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.program import EtcdMissing, find_binary
 from quorate.adapters.etcd.store import EtcdStore
-from quorate.model.records import Absent, Change, Delete, Equals, Guard, Put, Unchanged, WatchBatch, Write
+from quorate.model.records import Absent, Delete, Equals, Guard, Put, Unchanged, WatchBatch, WatchEvent, Write
 from quorate.ports.store import Compacted, OutcomeUnknown, Store, StoreRefused, StoreUnavailable
 
 RETRY_FOR_S = 20.0
@@ -62,9 +62,9 @@ async def value_of(store: Store, key: str) -> bytes | None:
     return item.value if item is not None else None
 
 
-async def changes_until(store: Store, prefix: str, after_revision: int, until: int) -> list[Change]:
+async def changes_until(store: Store, prefix: str, after_revision: int, until: int) -> list[WatchEvent]:
     """Return what a watch sees up to the revision `until`."""
-    seen: list[Change] = []
+    seen: list[WatchEvent] = []
     async with asyncio.timeout(RETRY_FOR_S), aclosing(watching(store, prefix, after_revision)) as batches:
         async for batch in batches:
             seen.extend(batch.changes)

@@ -8,7 +8,7 @@ import pytest
 
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.records import Change, Position
+from quorate.model.records import Position, WatchEvent
 
 PREFIXES = [key for name, key in vars(keys).items() if name.isupper() and isinstance(key, str) and key.endswith("/")]
 BY_NODE = {keys.MEMBER, keys.JOIN, keys.SPEC_NODE}
@@ -17,7 +17,7 @@ STATUSES = (keys.status_group(1, ""), keys.status_replica(1, ""), keys.status_ch
 
 
 def write(view: ClusterView, key: str, value: bytes | None, revision: int) -> None:
-    view.apply(Position(1, revision), [Change(key, value, revision)])
+    view.apply(Position(1, revision), [WatchEvent(key, value, revision)])
 
 
 @pytest.mark.parametrize("prefix", sorted({*PREFIXES, *STATUSES} - BY_NODE))

@@ -35,7 +35,7 @@ from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
 from quorate.model.records import Delete
 from quorate.model.resources.health_check import CheckResult
 from quorate.model.resources.probation import check_id_of
-from quorate.model.resources.replication import DurabilityRecord, Lag, ReplicaDetails, ReplicationRecord, Setting
+from quorate.model.resources.replication import CommitQuorum, DurabilityRecord, Lag, ReplicaDetails, ReplicationRecord
 from quorate.model.resources.workload import ResourceFlags
 from quorate.node.tasks.alerts import message_of
 from quorate.output.render import plain_lines
@@ -300,7 +300,9 @@ class ReaderStage(GroupStage):
             self._happens("copied", self._names[node])
             followers = dict.fromkeys(members if node == primary else (), _COPY.position)
             self.cluster.replica_reports(name, node, replace(_COPY, followers=followers))
-        durability = DurabilityRecord(primary=primary, setting=Setting(members=tuple(members), copies=len(members[:1])))
+        durability = DurabilityRecord(
+            primary=primary, setting=CommitQuorum(members=tuple(members), copies=len(members[:1]))
+        )
         self.cluster.put(keys.REPLICATION + name, ReplicationRecord(data="d", durability=(durability,), generation=1))
         return self.settle()
 

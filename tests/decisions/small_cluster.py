@@ -16,7 +16,7 @@ from quorate.core.replication.replica import ReplicaState
 from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.membership import CoordinatorRecord, MemberRecord
-from quorate.model.records import Absent, Change, Delete, Equals, Guard, Position, Unchanged, Write
+from quorate.model.records import Absent, Delete, Equals, Guard, Position, Unchanged, WatchEvent, Write
 from quorate.model.resources.copies import stored_id
 from quorate.model.resources.replication import ReplicaStatus
 from quorate.model.resources.workload import NO_FLAGS, Assignment, ResourceFlags, ResourceState
@@ -89,7 +89,7 @@ class SmallCluster:
         self._revision += 1
         changes = []
         for key, value in content:
-            changes.append(Change(key, value, self._revision))
+            changes.append(WatchEvent(key, value, self._revision))
             self._revisions[key] = self._revision
             if value is None:
                 del self._revisions[key]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Any
 
-from quorate.model.common_properties import PropertyClass, fields_of, find_common, read_common
+from quorate.model.common_properties import PropertyClass, fields_of, find_common, parse_common
 from quorate.model.resources.properties import PropertyKind, PropertyValue
 from quorate.model.resources.resource_type import NEVER_MS
 
@@ -29,6 +29,6 @@ def written_fields(kind: PropertyClass, text: str) -> dict[str, Any]:
             values[key] = int(word)
         else:
             values[key] = WORDS.get(word, float(word) if re.fullmatch(r"[\d.]+", word) else word)
-    read, problems = read_common(kind, values, "properties")
+    read, problems = parse_common(kind, values, "properties")
     assert not problems, problems
     return dict(fields_of(kind, read))

@@ -43,7 +43,7 @@ from quorate.files.mounts import mount_of
 from quorate.importers.keepalived import import_keepalived
 from quorate.importers.pacemaker import import_pacemaker
 from quorate.model import keys
-from quorate.model.base import Damaged, decode, encode
+from quorate.model.base import CorruptData, decode, encode
 from quorate.model.fencing import FenceDevice
 from quorate.model.history import MAX_VALUES_BYTES, Edit, PastValues, pack, unpack
 from quorate.model.problems import Refused, has_errors
@@ -239,7 +239,7 @@ PARSERS: Final = {
     "encrypted value of a backup": Parser(
         lambda data: restore_password(decode(data, Secret)),
         (encode(KEYS.seal("x", PASSWORD, "a")),),
-        (Damaged, Refused, CannotOpen),
+        (CorruptData, Refused, CannotOpen),
     ),
     "content of an encrypted value": Parser(
         lambda data: restore_password(Secret(key=PASS_PHRASE_KEY, sealed=sealing.seal(KEY, data, PASSWORD))),
@@ -255,11 +255,11 @@ PARSERS: Final = {
     "former values": Parser(
         lambda data: unpack(decode(data, PastValues), "it"),
         (encode(pack(EDITS)), encode(PastValues(packed=zlib.compress(encode(EDITS))))),
-        (Damaged,),
+        (CorruptData,),
         max_bytes=MAX_VALUES_BYTES,
     ),
     "compressed former values": Parser(
-        lambda data: unpack(PastValues(packed=zlib.compress(data, 1)), "it"), (encode(EDITS),), (Damaged,), 1 << 20
+        lambda data: unpack(PastValues(packed=zlib.compress(data, 1)), "it"), (encode(EDITS),), (CorruptData,), 1 << 20
     ),
     "changes in the database": Parser(
         read_watch,

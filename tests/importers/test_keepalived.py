@@ -12,7 +12,7 @@ from foreign_configurations import Result
 from quorate.api.handlers.configuration_input import read_configuration
 from quorate.importers.keepalived import import_keepalived
 from quorate.model.problems import Refused
-from quorate.model.resources.health_check import CommandCheck, read_health_check
+from quorate.model.resources.health_check import CommandCheck, parse_health_check
 
 FILE = """! the router
 $IF=eth1
@@ -170,7 +170,7 @@ def test_a_script_that_connects_by_the_shell_succeeds_only_while_the_port_is_ope
         result = instance(
             "track_script { s }", f'vrrp_script s {{ script "{script.format(server.getsockname()[1])}" }}'
         )
-        check = read_health_check(*targets(result))
+        check = parse_health_check(*targets(result))
         assert isinstance(check, CommandCheck)
         assert subprocess.run(check.arguments, check=False, capture_output=True).returncode == 0
     assert subprocess.run(check.arguments, check=False, capture_output=True).returncode != 0
@@ -198,7 +198,7 @@ def test_a_script_that_looks_for_a_process_does_not_find_its_own_shell(scripts: 
     name = uuid.uuid4().hex
     defined = "".join(f'vrrp_script s{at} {{ script "{one.format(name)}" }}\n' for at, one in enumerate(scripts))
     result = instance("track_script { " + "\n".join(f"s{at}" for at in range(len(scripts))) + " }", defined)
-    check = read_health_check(targets(result)[-1])
+    check = parse_health_check(targets(result)[-1])
     assert isinstance(check, CommandCheck)
     assert subprocess.run(check.arguments, check=False, capture_output=True).returncode == 1
     with subprocess.Popen([name], executable="/bin/cat", stdin=subprocess.PIPE):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from quorate.model.common_properties import CLASSES, read_common
+from quorate.model.common_properties import CLASSES, parse_common
 
 
 @pytest.mark.parametrize(
@@ -19,10 +19,10 @@ def test_choices_that_wsfc_numbers_can_be_given_by_number(kind: str, name: str, 
     definition = next(d for d in CLASSES[kind].settable if name in {d.name, d.reference_alias})
     for number, choice in enumerate(choices):
         for given in (number, str(number), choice):
-            assert read_common(CLASSES[kind], {name: given}, "") == ({definition.name: choice}, [])
+            assert parse_common(CLASSES[kind], {name: given}, "") == ({definition.name: choice}, [])
     for wrong in (len(definition.choices), -1, True, "x"):
-        assert read_common(CLASSES[kind], {name: wrong}, "")[1]
+        assert parse_common(CLASSES[kind], {name: wrong}, "")[1]
 
 
 def test_choices_without_numbers_in_wsfc_are_refused_by_number() -> None:
-    assert read_common(CLASSES["resource"], {"already_running_action": 0}, "")[1]
+    assert parse_common(CLASSES["resource"], {"already_running_action": 0}, "")[1]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from quorate.model.etcd_versions import EtcdVersions, unsafe_step
+from quorate.model.etcd_versions import EtcdVersions, check_etcd_upgrade
 
 
 @pytest.mark.parametrize(
@@ -31,5 +31,5 @@ def test_step_is_allowed_or_names_the_version_to_install(
     data: str, members: str, offered: str, install: str | None
 ) -> None:
     known = EtcdVersions(data=data, members={f"n{number}": one for number, one in enumerate(members.split())})
-    step = unsafe_step(known, offered)
+    step = check_etcd_upgrade(known, offered)
     assert (step.install if step is not None else None) == install

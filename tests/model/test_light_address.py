@@ -11,13 +11,13 @@ from quorate.model.quorum.light_address import (
     LightKind,
     S3Address,
     ShareAddress,
-    read_light_address,
+    parse_light_address,
 )
 
 
 def problems(kind: LightKind, text: str) -> tuple[Problem, ...]:
     with pytest.raises(Refused) as caught:
-        read_light_address(kind, text)
+        parse_light_address(kind, text)
     return caught.value.problems
 
 
@@ -67,7 +67,7 @@ GOOD: list[tuple[LightKind, str, LightAddress]] = [
 def test_light_witness_address_is_read_and_completed_with_defaults(
     kind: LightKind, text: str, meant: LightAddress
 ) -> None:
-    assert read_light_address(kind, text) == meant
+    assert parse_light_address(kind, text) == meant
 
 
 BAD: list[tuple[LightKind, str, list[str]]] = [

@@ -41,35 +41,35 @@ def test_secrets_are_found_in_options_and_addresses(text: str, found: list[tuple
 def test_each_part_of_a_secret_is_hidden_alone() -> None:
     entries = ["API_TOKEN=value", "DB=postgres://app:p%40ss@db/x", "HOOK=https://chat.example/T0/B1/xyz", "K=one\ntwo2"]
     mask = SecretMask(secret_parts(entries, has_names=True))
-    assert mask.hide("API_TOKEN=value value p%40ss p@ss /T0/B1/xyz two2") == "API_TOKEN=*** *** *** *** /*** ***"
+    assert mask.mask("API_TOKEN=value value p%40ss p@ss /T0/B1/xyz two2") == "API_TOKEN=*** *** *** *** /*** ***"
 
 
 def test_short_secret_is_hidden_as_a_word_and_one_character_with_its_name() -> None:
     mask = SecretMask(secret_parts(["PIN=123", "DEBUG=1", "EMPTY="], has_names=True))
-    assert mask.hide("pin 123, port 41234, code 1, DEBUG=1") == "pin ***, port 41234, code 1, ***"
+    assert mask.mask("pin 123, port 41234, code 1, DEBUG=1") == "pin ***, port 41234, code 1, ***"
 
 
 def test_secret_is_hidden_in_the_forms_that_libraries_print() -> None:
     secret = "k9?>  it's/\"ü\\>>?zq"
     mask, data = SecretMask(secret_parts(secret)), secret.encode()
     for form in (quote(secret), quote(secret, safe=""), quote_plus(secret), " ".join(secret.split())):
-        assert mask.hide(form) == "***"
+        assert mask.mask(form) == "***"
     for form in (repr(secret), json.dumps(secret), shlex.quote(secret)):
-        assert mask.hide(form)[1:-1] == "***"
+        assert mask.mask(form)[1:-1] == "***"
     for user in (b"", b"a:", b"abc:", b"ab:"):
         for encode in (b64encode, urlsafe_b64encode):
-            assert len(mask.hide(encode(user + data).decode())) <= len(b64encode(user) + b"***")
+            assert len(mask.mask(encode(user + data).decode())) <= len(b64encode(user) + b"***")
 
 
 @pytest.mark.parametrize("limit", range(5, 25))
 def test_cut_neither_shows_a_piece_of_a_secret_nor_confirms_a_guess(limit: int) -> None:
     mask, other = SecretMask(["CORRECT HORSE"]), SecretMask(["another secret"])
-    assert mask.hide_and_shorten("sent CORRECT HORSE today", limit).islower()
+    assert mask.mask_and_truncate("sent CORRECT HORSE today", limit).islower()
     data = b"one\nsent CORRECT HORSE today\ntwo"
     assert complete_lines(data[:limit], limit) == "one\n…"
     assert complete_lines(data[-limit:], limit, keep_tail=True) == "…two"
     for guess in ("sent CORRECT… today", "sent …HORSE today", "sent CORRECT HORS? today"):
-        assert mask.hide_and_shorten(guess, limit) == other.hide_and_shorten(guess, limit)
+        assert mask.mask_and_truncate(guess, limit) == other.mask_and_truncate(guess, limit)
 
 
 def test_output_is_the_same_however_it_is_divided() -> None:
@@ -80,7 +80,7 @@ def test_output_is_the_same_however_it_is_divided() -> None:
         stream, cuts = MaskedStream(mask), sorted(chance.choices(range(31), k=chance.randint(1, 20)))
         pieces = [stream.feed(text[a:b].encode()) for a, b in zip([0, *cuts], [*cuts, 30], strict=True)]
         shown = b"".join((*pieces, stream.feed(b"", is_last=True))).decode()
-        assert shown == mask.hide(text)
+        assert shown == mask.mask(text)
         assert not any(part in shown for part in mask.parts if len(part) >= 4)
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.model.resources.unit_forms import PROPERTIES, UnitForm, form_of
+from quorate.model.resources.unit_forms import PROPERTIES, UnitAnalysis, analyze_unit
 from quorate.resources import UnknownType, find_type
 
 EMPTY = dict.fromkeys(PROPERTIES, "")
@@ -24,16 +24,16 @@ def command(line: str) -> str:
     return f"{{ path={line.partition(' ')[0]} ; argv[]={line} ; ignore_errors=no }}"
 
 
-def form(others: dict[str, dict[str, str]] | None = None, **settings: str) -> UnitForm:
+def form(others: dict[str, dict[str, str]] | None = None, **settings: str) -> UnitAnalysis:
     """Return the form of the unit app.service, which runs one program unless the settings say otherwise."""
     own = {"LoadState": "loaded", "Type": "simple", "ExecStart": command("/opt/app --ip 1 /etc/docker"), **settings}
     units = {"app.service": own, **(others or {})}
-    return form_of("app.service", {name: EMPTY | {"Id": name} | given for name, given in units.items()})
+    return analyze_unit("app.service", {name: EMPTY | {"Id": name} | given for name, given in units.items()})
 
 
 @pytest.mark.parametrize("name", ["postgresql@15-main", "nginx", "haproxy", "apache2", "mariadb", "redis-server"])
 def test_common_service_of_debian_ends_with_its_cgroup(name: str) -> None:
-    assert form_of(f"{name}.service", DEBIAN) == UnitForm(members=(f"{name}.service",))
+    assert analyze_unit(f"{name}.service", DEBIAN) == UnitAnalysis(members=(f"{name}.service",))
 
 
 @pytest.mark.parametrize(
@@ -46,16 +46,16 @@ def test_common_service_of_debian_ends_with_its_cgroup(name: str) -> None:
     ],
 )
 def test_refusal_of_a_unit_of_debian_names_what_to_use(name: str, advice: str) -> None:
-    assert advice in form_of(f"{name}.service", DEBIAN).refusal
+    assert advice in analyze_unit(f"{name}.service", DEBIAN).refusal
 
 
 def test_masked_unit_is_called_masked() -> None:
-    assert form_of("named.service", DEBIAN).fault == "is masked; to use it, run: systemctl unmask named.service"
+    assert analyze_unit("named.service", DEBIAN).fault == "is masked; to use it, run: systemctl unmask named.service"
 
 
 def test_one_time_units_of_debian_need_their_stop_with_all_companions() -> None:
-    assert form_of("wg-quick@wg0.service", DEBIAN).needs_stop
-    nfs = form_of("nfs-server.service", DEBIAN)
+    assert analyze_unit("wg-quick@wg0.service", DEBIAN).needs_stop
+    nfs = analyze_unit("nfs-server.service", DEBIAN)
     assert (bool(nfs.needs_stop), nfs.refusal) == (True, "")
     assert {"nfs-mountd.service", "nfs-idmapd.service"} < set(nfs.members)
     assert "rpcbind.socket" not in nfs.members, "the unit only needs it"

@@ -16,17 +16,17 @@ from quorate.core.authority.step_context import CommitRequest, NotExecuted, Read
 from quorate.core.authority.timings import FAST
 from quorate.model.records import (
     Absent,
-    Change,
-    Committed,
+    CommitResult,
     Delete,
     Equals,
     Guard,
     KeyValue,
     Position,
     Put,
-    Snapshot,
+    StoreSnapshot,
     Unchanged,
     WatchBatch,
+    WatchEvent,
     Write,
 )
 from quorate.node import store_client as store_link
@@ -111,7 +111,7 @@ async def test_watch_reports_only_changes_of_its_cluster_and_ends_when_closed(
 ) -> None:
     client = memory.client()
     watched = PrefixedStore(client, "/quorate/c1/")
-    changes: list[Change] = []
+    changes: list[WatchEvent] = []
     async with aclosing(watched.watch("", after_revision=memory.engine.revision)) as batches:
         await PrefixedStore(memory.client(), "/quorate/c2/").commit([], [Put("x", b"")])
         put = await store.commit([], [Put("a", b"1")])
@@ -121,7 +121,7 @@ async def test_watch_reports_only_changes_of_its_cluster_and_ends_when_closed(
             if len(changes) == 2:
                 break
     revision = put.position.revision
-    assert changes == [Change("a", b"1", revision, revision), Change("a", None, revision + 1)]
+    assert changes == [WatchEvent("a", b"1", revision, revision), WatchEvent("a", None, revision + 1)]
     assert client._wakers == set()
 
 
@@ -134,10 +134,10 @@ async def test_answered_request_returns_its_result_and_a_time_of_sending(store: 
     outcome = await carry_out(store, READ, HASTY)
     assert isinstance(outcome, Responded)
     assert before <= outcome.sent_at <= boot_time_s()
-    assert isinstance(outcome.result, Snapshot)
+    assert isinstance(outcome.result, StoreSnapshot)
     outcome = await carry_out(store, COMMIT, HASTY)
     assert isinstance(outcome, Responded)
-    assert isinstance(outcome.result, Committed)
+    assert isinstance(outcome.result, CommitResult)
     assert outcome.result.succeeded
 
 
@@ -173,10 +173,12 @@ class Raising:
     def __init__(self, problem: StoreError) -> None:
         self._problem = problem
 
-    async def read(self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0) -> Snapshot:
+    async def read(
+        self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0
+    ) -> StoreSnapshot:
         raise self._problem
 
-    async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> Committed:
+    async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         raise self._problem
 
     def watch(self, prefix: str, *, after_revision: int) -> AsyncIterator[WatchBatch]:
@@ -229,7 +231,7 @@ async def test_answer_after_the_time_limit_counts_from_when_its_request_was_sent
         @override
         async def read(
             self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0
-        ) -> Snapshot:
+        ) -> StoreSnapshot:
             asked.append(boot_time_s())
             if len(asked) > 1:
                 again.set()
@@ -260,7 +262,7 @@ async def test_lost_transaction_is_sent_again_if_it_can_be_executed_only_once(
         @override
         async def commit(
             self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0
-        ) -> Committed:
+        ) -> CommitResult:
             nonlocal sent
             sent += 1
             if sent == 1:

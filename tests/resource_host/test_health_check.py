@@ -10,7 +10,7 @@ import pytest
 from loop_clock import leap, pass_time
 
 from quorate.model.base import replace
-from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, read_health_check
+from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, parse_health_check
 from quorate.resource_host.lifecycle.health_check import RepeatedCheck, try_health_check
 from quorate.resource_host.outages import Outages
 from quorate.runtime.clock import boot_time_s
@@ -176,7 +176,7 @@ async def test_reason_has_the_exit_code_and_the_last_line_of_a_command() -> None
     ],
 )
 def test_health_check_is_read_from_text_or_refused(text: str, check: object) -> None:
-    assert read_health_check(text) == check
+    assert parse_health_check(text) == check
 
 
 async def test_https_check_of_a_plain_server_says_so_without_the_codes_of_python() -> None:

@@ -10,5 +10,5 @@ def test_secret_of_a_copy_is_hidden_under_the_id_that_its_type_knows() -> None:
     known = SecretRegistry()
     known.add("r@2", "password", ["nobody guesses this"])
     for own in ("r", "r@2"):
-        assert "guesses" not in known.mask_of(own).hide("it is nobody guesses this")
+        assert "guesses" not in known.mask_of(own).mask("it is nobody guesses this")
     assert resource_binding("r@2", "password") == resource_binding("r", "password") != resource_binding("s", "password")

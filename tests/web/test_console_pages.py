@@ -26,12 +26,12 @@ from quorate.model.planned_moves import MovedGroup, PlannedMoves
 from quorate.model.resources.probation import digest_of
 from quorate.model.resources.replication import (
     BackupTimes,
+    CommitQuorum,
     DurabilityRecord,
     Lag,
     ReplicaDetails,
     ReplicaStatus,
     ReplicationRecord,
-    Setting,
 )
 from quorate.model.resources.workload import GroupSpec, ResourceStatus
 from quorate.output.render import plain_lines
@@ -126,7 +126,7 @@ async def test_pages_show_availability_drills_and_alerts(browser: Browser) -> No
 async def test_page_and_commands_name_the_node_with_the_primary_and_its_replicas(browser: Browser) -> None:
     world = browser.world
     spec = next(iter(world.view.resources_of[world.group_id("web")].values()))
-    record = DurabilityRecord(primary=1, setting=Setting(members=(2,), copies=1))
+    record = DurabilityRecord(primary=1, setting=CommitQuorum(members=(2,), copies=1))
     replica = ReplicaStatus(incarnation="2.a", data="d", complete=True, details=ReplicaDetails(pending=("port",)))
     lags = ReplicaDetails(lags={"node2": Lag(size_bytes=2048, age_s=3)}, backups=BackupTimes(backup_s=1e9))
     await world.put(

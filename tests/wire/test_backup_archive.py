@@ -8,7 +8,7 @@ import tarfile
 import pytest
 
 from quorate.model.backup.archive import BACKUP_FORMAT, BackupEntry, BackupManifest
-from quorate.model.base import Damaged, replace
+from quorate.model.base import CorruptData, replace
 from quorate.wire.backup_archive import MAX_ENTRIES, entries_digest, entry_lines, read_archive, write_archive
 
 ENTRIES = (BackupEntry(key="a/1", value=b'{"x":1}'), BackupEntry(key="b", value=bytes(range(256))))
@@ -37,7 +37,7 @@ def test_backup_archive_that_is_cut_off_is_refused() -> None:
     whole = archive()
     end = whole.index(b"COMPLETE")
     for length in range(0, end + 512, 64):
-        with pytest.raises(Damaged):
+        with pytest.raises(CorruptData):
             read_archive(whole[:length], "x")
 
 
@@ -49,7 +49,7 @@ def test_backup_archive_with_a_changed_byte_of_content_is_refused() -> None:
         for place in range(member.offset_data, member.offset_data + member.size - 1, 7):
             bad = bytearray(whole)
             bad[place] ^= 0x11
-            with pytest.raises(Damaged):
+            with pytest.raises(CorruptData):
                 read_archive(bytes(bad), "x")
 
 
@@ -64,33 +64,33 @@ def with_member(member: tarfile.TarInfo, content: bytes = b"") -> bytes:
 def test_backup_archive_with_a_sparse_or_oversized_member_is_refused() -> None:
     sparse = tarfile.TarInfo("manifest.json")
     sparse.type = tarfile.GNUTYPE_SPARSE
-    with pytest.raises(Damaged, match="is not at its place"):
+    with pytest.raises(CorruptData, match="is not at its place"):
         read_archive(with_member(sparse), "x")
     stated = tarfile.TarInfo("manifest.json")
     stated.size = 1 << 40
-    with pytest.raises(Damaged, match="larger than the archive"):
+    with pytest.raises(CorruptData, match="larger than the archive"):
         read_archive(stated.tobuf(tarfile.GNU_FORMAT) + archive(), "x")
     stated.size = -512
-    with pytest.raises(Damaged):
+    with pytest.raises(CorruptData):
         read_archive(stated.tobuf(tarfile.GNU_FORMAT) + archive(), "x")
 
 
 def test_backup_archive_with_additional_members_or_too_many_keys_is_refused() -> None:
-    with pytest.raises(Damaged, match="is not at its place"):
+    with pytest.raises(CorruptData, match="is not at its place"):
         read_archive(with_member(tarfile.TarInfo("more")), "x")
-    with pytest.raises(Damaged, match="more data after"):
+    with pytest.raises(CorruptData, match="more data after"):
         read_archive(archive()[: -tarfile.RECORDSIZE // 2] + archive(), "x")
     lines = b"{}\n" * (MAX_ENTRIES + 1)
     many = replace(manifest(lines), entries=MAX_ENTRIES + 1)
-    with pytest.raises(Damaged, match="at most"):
+    with pytest.raises(CorruptData, match="at most"):
         read_archive(write_archive(many, lines), "x")
 
 
 def test_backup_archive_of_a_newer_format_or_with_a_wrong_key_count_is_refused() -> None:
     lines = entry_lines(ENTRIES)
     newer = write_archive(replace(manifest(lines), format=BACKUP_FORMAT + 1), lines)
-    with pytest.raises(Damaged, match="reads only formats up to"):
+    with pytest.raises(CorruptData, match="reads only formats up to"):
         read_archive(newer, "x")
     short = write_archive(replace(manifest(lines), entries=9), lines)
-    with pytest.raises(Damaged, match="2 keys, but the manifest lists 9"):
+    with pytest.raises(CorruptData, match="2 keys, but the manifest lists 9"):
         read_archive(short, "x")

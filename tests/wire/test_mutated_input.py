@@ -42,12 +42,12 @@ from quorate.model import keys
 from quorate.model.backup.archive import BACKUP_FORMAT, BackupEntry, BackupManifest
 from quorate.model.backup.checkpoint import FileEntry, FileTree
 from quorate.model.backup.restore import RestoreRequest
-from quorate.model.base import Damaged, Value, decode, encode
+from quorate.model.base import CorruptData, Value, decode, encode
 from quorate.model.enrolment import EnrolmentRequest
 from quorate.model.fencing import FenceDevice
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused
-from quorate.model.quorum.light_address import read_light_address
+from quorate.model.quorum.light_address import parse_light_address
 from quorate.model.quorum.light_witness import LightRecord
 from quorate.model.quorum.member_log import MemberLog
 from quorate.model.resources.dependency import parse_dependency
@@ -194,7 +194,7 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
         (channel.BadLine,),
     ),
     "order to the quorum keeper": Parser(
-        lambda data: decode(data, quorum_channel.StorageOrder), (quorum_channel.encode(ORDER),), (Damaged,)
+        lambda data: decode(data, quorum_channel.StorageOrder), (quorum_channel.encode(ORDER),), (CorruptData,)
     ),
     "holding": Parser(
         holdings.decode,
@@ -209,16 +209,16 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
     "file tree": Parser(
         lambda data: file_tree.unpack_tree(zlib.compress(data, 1), "it"),
         (encode(TREE), encode(FileTree(entries=(FileEntry(path="", kind="file", content=b"a"),)))),
-        (Damaged,),
+        (CorruptData,),
     ),
     "compressed file tree": Parser(
-        lambda data: file_tree.unpack_tree(data, "it"), (zlib.compress(encode(TREE)),), (Damaged,)
+        lambda data: file_tree.unpack_tree(data, "it"), (zlib.compress(encode(TREE)),), (CorruptData,)
     ),
     "seen members": Parser(seen_logs.decode, (seen_logs.encode({1: MemberLog("a", 2)}),), (ValueError,)),
     "record": Parser(
         lambda data: decode(data, NodeSpec, "it"),
         (encode(NodeSpec(node=1, name="n", addresses={"a": "10.0.0.1"}, fabric_address="100.64.0.1")),),
-        (Damaged,),
+        (CorruptData,),
     ),
     "request body": Parser(
         lambda data: read_body(data, RestoreRequest), (b'{"archive":"YQ==","force":true}',), (Refused,), 1 << 20
@@ -232,13 +232,13 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
         (base64.b64decode(b"".join(REQUEST.splitlines()[1:-1])),),
         (pki.InvalidCsr,),
     ),
-    "backup": Parser(read_backup, (backup_of(b"".join(KEPT)),), (Damaged, Refused), 1 << 20, effort=5),
+    "backup": Parser(read_backup, (backup_of(b"".join(KEPT)),), (CorruptData, Refused), 1 << 20, effort=5),
     "objects of a backup": Parser(
-        lambda data: read_backup(backup_of(data)), (b"".join(KEPT),), (Damaged, Refused), effort=10
+        lambda data: read_backup(backup_of(data)), (b"".join(KEPT),), (CorruptData, Refused), effort=10
     ),
     "dependency": Parser(lambda data: parse_dependency(data.decode(errors="replace")), (b"[a] and ([b] or [c])",)),
     "light witness": Parser(
-        lambda data: read_light_address("s3", data.decode(errors="replace")),
+        lambda data: parse_light_address("s3", data.decode(errors="replace")),
         (b"s3://bucket/p?region=eu-1",),
         (Refused,),
     ),
@@ -270,7 +270,7 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
     "record of a light witness": Parser(
         lambda data: decode(data, LightRecord, "it"),
         (encode(LightRecord(cluster="c", generation=3, holder=1, claim="a")),),
-        (Damaged,),
+        (CorruptData,),
     ),
     "reservation of a disk": Parser(
         scsi.decode_reservation, (struct.pack(">IIQ5xB2x", 1, 16, 5, scsi.ReservationType.HOLDER),), (scsi.ScsiProblem,)
@@ -295,7 +295,7 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
     "status of the quorum keeper": Parser(
         lambda data: decode(data, quorum_channel.StorageProcessStatus),
         (quorum_channel.encode(quorum_channel.StorageProcessStatus(controls_storage=True, holder=1)),),
-        (Damaged,),
+        (CorruptData,),
     ),
     "address resolution": Parser(
         lambda data: (arp.parse(data), ndp.parse_claim(data)),

@@ -184,5 +184,5 @@ def _with_detail(what: str, detail: str) -> str:
 
 def _sanitize(text: str, secrets: Mapping[str, str]) -> str:
     """Mask the secrets in a text, and truncate it to one short line."""
-    text = SecretMask(secret_parts(list(secrets.values()))).hide(text)
+    text = SecretMask(secret_parts(list(secrets.values()))).mask(text)
     return " ".join(text.split())[:MAX_CHARACTERS]

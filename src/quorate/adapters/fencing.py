@@ -86,4 +86,4 @@ def output_tail(printed: bytes, inputs: Mapping[str, str]) -> str:
     """
     values = [value for name, value in inputs.items() if name not in RESERVED]
     text = complete_lines(printed, MAX_OUTPUT_BYTES, keep_tail=True)
-    return " ".join(SecretMask(secret_parts(values)).hide(text).split())[-MAX_REPORTED_CHARACTERS:]
+    return " ".join(SecretMask(secret_parts(values)).mask(text).split())[-MAX_REPORTED_CHARACTERS:]

@@ -5,7 +5,7 @@ separate because etcd accepts every certificate from its CA. Certificates carry 
 nodes and users by their public keys (`control.execution.access`). A replicated resource has its own CA, which grants no
 access to the cluster (decision 0225).
 
-Certificates and keys (EC P-256) are passed as PEM bytes, and `write_files` stores them. `quorate.certificates` parses
+Certificates and keys (EC P-256) are passed as PEM bytes, and `write_files` stores them. `quorate.split_pem_bundle` parses
 certificates.
 """
 
@@ -27,7 +27,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from quorate.certificates import read_certificate
 from quorate.files.paths import create_directory, fsync_directory
 from quorate.model.base import LocalValue
-from quorate.model.shared_keys import certificates
+from quorate.model.shared_keys import split_pem_bundle
 
 CA_DAYS: Final = 20 * 365
 NODE_DAYS: Final = 10 * 365
@@ -114,7 +114,7 @@ def select_signing_ca(ca_bundle: str, key: bytes) -> CertificateAndKey:
     The others are trusted, but issue no certificates. After an interrupted key rotation, the key of the first
     certificate can be missing.
     """
-    for certificate in certificates(ca_bundle):
+    for certificate in split_pem_bundle(ca_bundle):
         if matches_key(certificate.encode(), key):
             return CertificateAndKey(certificate.encode(), key)
     raise ValueError("no CA has this key")

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.paths import FileLocation, UnsafePath, locate_file, write_file
-from quorate.model.base import Damaged, Value, decode, encode
+from quorate.model.base import CorruptData, Value, decode, encode
 from quorate.model.problems import Refused, error
 
 CONTEXT_ENVIRONMENT: Final = "QUORATE_PROFILE"
@@ -117,7 +117,7 @@ def load_contexts() -> dict[str, ClientContext]:
     for path in paths:
         try:
             found[path.parent.name] = decode(path.read_bytes(), ClientContext, str(path))
-        except Damaged as problem:
+        except CorruptData as problem:
             raise Refused([error("profile_damaged", where=str(path), problem=problem)]) from problem
         except OSError:
             continue  # the context belongs to another user

@@ -12,8 +12,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from quorate.model.backup.archive import PassPhraseForm
-from quorate.model.base import Damaged, decode, encode, replace
+from quorate.model.backup.archive import ScryptParameters
+from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.secret import Secret
 from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotOpen
@@ -50,7 +50,7 @@ class Keyring:
         data = decrypt(key, secret.sealed, location)
         try:
             return decode(data, PropertyValue, location)  # type: ignore[arg-type]
-        except Damaged as problem:
+        except CorruptData as problem:
             raise CannotOpen("it has no value") from problem
 
     def derived_keys(self) -> list[bytes]:
@@ -91,22 +91,22 @@ def new_key() -> bytes:
     return f"{os.urandom(4).hex()} {os.urandom(KEY_BYTES).hex()}\n".encode()
 
 
-def pass_phrase_key(pass_phrase: str, form: PassPhraseForm) -> str:
+def pass_phrase_key(pass_phrase: str, form: ScryptParameters) -> str:
     """Derive a key from a passphrase with scrypt, as a keyring line. Raises CannotOpen.
 
     This takes about half a second and 128 MB. Archives with other scrypt parameters are rejected.
     """
     from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
-    if replace(form, salt=b"") != PassPhraseForm(salt=b"") or len(form.salt) != SALT_BYTES:
+    if replace(form, salt=b"") != ScryptParameters(salt=b"") or len(form.salt) != SALT_BYTES:
         raise CannotOpen("the archive has no valid data about its pass phrase")
     key = Scrypt(salt=form.salt, length=KEY_BYTES, n=form.n, r=form.r, p=form.p).derive(pass_phrase.encode())
     return f"{PASS_PHRASE_KEY} {key.hex()}\n"
 
 
-def new_key_parameters() -> PassPhraseForm:
+def new_key_parameters() -> ScryptParameters:
     """Return scrypt parameters with a fresh salt, for deriving a key from a passphrase."""
-    return PassPhraseForm(salt=os.urandom(SALT_BYTES))
+    return ScryptParameters(salt=os.urandom(SALT_BYTES))
 
 
 def derive_key(secret: bytes) -> bytes:

@@ -17,7 +17,7 @@ import msgspec
 from quorate.control.execution.list_part import MAX_PAGE_SIZE
 from quorate.control.execution.lookup import parse_uint
 from quorate.control.execution.names import unknown_input
-from quorate.model.base import DECODING_ERRORS, Value, prepared
+from quorate.model.base import DECODING_ERRORS, Value, prepare_type
 from quorate.model.problems import Problem, Refused, error, limited_problems, quoted
 
 V = TypeVar("V", bound=Value)
@@ -70,7 +70,7 @@ def read_fields(raw: Mapping[str, Any], kind: type[V]) -> V:
     good: dict[str, Any] = {}
     for name in (known for known in fields if known in raw):
         try:
-            good[name] = msgspec.convert(raw[name], prepared(fields[name].type))
+            good[name] = msgspec.convert(raw[name], prepare_type(fields[name].type))
             unknown += _ignored_fields(raw[name], good[name], name)
         except DECODING_ERRORS as problem:
             why = str(problem)[:MAX_ERROR_CHARACTERS]  # the message can contain the whole invalid value

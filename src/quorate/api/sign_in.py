@@ -24,10 +24,10 @@ from quorate.control.execution.credentials import password_credential, valid_cre
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused, execute, new_change_context
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.line_limit import LineLimit
+from quorate.model.line_limit import LogRateLimiter
 from quorate.model.problems import Refused, error
 from quorate.model.records import Put, guard
-from quorate.model.sessions import Password, SignedIn
+from quorate.model.sessions import ConsoleSession, Password
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
@@ -57,9 +57,9 @@ class SessionManager:
 
     def __init__(self, context: Context) -> None:
         self._context = context
-        self._backoff, self._lines = SignInBackoff(), LineLimit()
-        self._links = LineLimit(MAX_LINKS)
-        self._local_sessions: dict[str, SignedIn] = {}
+        self._backoff, self._lines = SignInBackoff(), LogRateLimiter()
+        self._links = LogRateLimiter(MAX_LINKS)
+        self._local_sessions: dict[str, ConsoleSession] = {}
         """Sessions started while the cluster had no majority. They are read-only, and valid only as long as the
         password."""
         self._waiting = 0
@@ -121,7 +121,9 @@ class SessionManager:
             return self._report_sign_in(session, reading, "password", only_here=True)
         return self._report_sign_in(session, begun, "password")
 
-    def _report_sign_in(self, session: str, begun: SignedIn, method: str, *, only_here: bool = False) -> SignInResponse:
+    def _report_sign_in(
+        self, session: str, begun: ConsoleSession, method: str, *, only_here: bool = False
+    ) -> SignInResponse:
         """Log the sign-in and return its response."""
         self._log("info", "signed in", begun.name, source=begun.source, role=begun.role, way=method)
         return SignInResponse(
@@ -170,7 +172,7 @@ class SessionManager:
         if left_s := self._backoff.wait_s(source, boot_time_s()):
             raise Refused([error("sign_in_delayed", where="password", seconds=int(left_s) + 1)])
 
-    async def _extend(self, key: str, unchanged: object, later: SignedIn) -> None:
+    async def _extend(self, key: str, unchanged: object, later: ConsoleSession) -> None:
         try:
             await self._context.store.commit([unchanged], [Put(key, encode(later))])  # type: ignore[list-item]
         except StoreError:

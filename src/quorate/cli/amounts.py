@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from quorate.model.amounts import amount_text, example_of, read_amount
+from quorate.model.amounts import example_of, format_amount, parse_amount
 from quorate.runtime.overriding import override
 
 
@@ -24,12 +24,12 @@ class Amount(click.ParamType[float]):
         from quorate.model.problems import Refused, error, quoted
 
         del ctx
-        unit, found = self._unit, read_amount(str(value), self._unit, bare="s" if self._is_time else "")
+        unit, found = self._unit, parse_amount(str(value), self._unit, bare="s" if self._is_time else "")
         option, given = param.opts[0] if param else "", quoted(str(value))
         if found is None:
             raise Refused([error("amount_form", option=option, value=given, kind=self.name, example=example_of(unit))])
         if not self._minimum <= found <= self._maximum:
-            low, high = amount_text(self._minimum, unit), amount_text(self._maximum, unit)
+            low, high = format_amount(self._minimum, unit), format_amount(self._maximum, unit)
             raise Refused([error("amount_range", option=option, value=given, least=low, most=high)])
         if self._is_whole and not isinstance(found, int):
             raise Refused([error("amount_too_fine", option=option, value=given, unit=unit)])

@@ -11,7 +11,7 @@ from typing import Final
 
 from quorate.adapters.profiles import CONTEXT_ENVIRONMENT
 from quorate.core.validation.proposal import ClusterProposal
-from quorate.model.base import Damaged, LocalValue, decode
+from quorate.model.base import CorruptData, LocalValue, decode
 from quorate.model.problems import Problem, error
 from quorate.runtime.child_programs import ProgramResult
 from quorate.schema.objects import ClusterStatus
@@ -92,7 +92,7 @@ class ClusterSetup(LocalValue):
                 if holds(status):
                     return status
                 why = "; ".join(one.what for one in status.problems)
-            except Damaged:
+            except CorruptData:
                 why = _said(ended)
             if time.monotonic() >= end_s:
                 raise self._failure(machine, words, f"waited {self.timeout_s:.0f} s for {what}. {why}".strip())

@@ -15,7 +15,7 @@ from quorate.cli.session import Session, print_problem
 from quorate.client.errors import CallFailed
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.shown_text import listed, readable
+from quorate.model.shown_text import join_names, readable
 from quorate.runtime.threads import in_thread, start_thread
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import MoveRequest, ReplicaChoice
@@ -60,7 +60,7 @@ def restart_all(session: Session, group: str) -> ChangeResponse:
     for problem in dict.fromkeys(problem for one in asked for problem in one.warnings):
         print_problem(problem)
     if session.preview:
-        say_step(f"the replicas on {listed(others)} would restart, one after the other; then:")
+        say_step(f"the replicas on {join_names(others)} would restart, one after the other; then:")
         return planned
     session.wait_s = session.timeout_s
     steps = [*others, _MOVE]

@@ -14,7 +14,7 @@ from quorate.cli.stop_result import node_restarted
 from quorate.client.errors import CallFailed
 from quorate.model.base import LocalValue
 from quorate.model.problems import Refused, error
-from quorate.model.shown_text import listed
+from quorate.model.shown_text import join_names
 from quorate.schema.nodes import DrainRequest, ResumeRequest
 from quorate.schema.objects import ClusterStatus, NodeView
 from quorate.schema.previews import Preview
@@ -161,12 +161,12 @@ def _try(condition: Callable[[], bool]) -> bool:
 def obstacles(status: ClusterStatus, loss: Preview, name: str) -> list[str]:
     """Return why the cluster cannot do without a node now. `loss` is what the loss of the node would do."""
     others = [node.name for node in status.nodes if node.name != name and node.state not in {"up", "paused"}]
-    found = [f"{listed(others)} {'is' if len(others) == 1 else 'are'} not up"] if others else []
+    found = [f"{join_names(others)} {'is' if len(others) == 1 else 'are'} not up"] if others else []
     unserved = [group.name for group in status.groups if group.desired_state == "online" and group.state != "online"]
     if unserved:
-        found.append(f"{listed(unserved)} {'is' if len(unserved) == 1 else 'are'} not online")
+        found.append(f"{join_names(unserved)} {'is' if len(unserved) == 1 else 'are'} not online")
     if not loss.keeps_majority:
         found.append("the other nodes would have no majority")
     if stranded := [one.group for one in loss.unserved if not one.before]:
-        found.append(f"no other node can take {listed(stranded)}")
+        found.append(f"no other node can take {join_names(stranded)}")
     return found

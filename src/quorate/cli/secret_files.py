@@ -16,7 +16,7 @@ from quorate.cli import questions
 from quorate.cli.session import parse_pairs, refuse_options
 
 if TYPE_CHECKING:
-    from quorate.model.backup.archive import PassPhraseForm
+    from quorate.model.backup.archive import ScryptParameters
 
 
 def read_secret(option: str, path: str) -> list[str]:
@@ -89,7 +89,7 @@ def pass_phrase_options(function: Callable[..., None]) -> Callable[..., None]:
     return of_file(asked(function))
 
 
-def key_of_backup(path: str | None, form: PassPhraseForm, *, ask: bool, new: bool = False) -> str:
+def key_of_backup(path: str | None, form: ScryptParameters, *, ask: bool, new: bool = False) -> str:
     """Return the key that is made from the passphrase of a backup, or "" without a passphrase. Raise Refused."""
     from quorate.adapters.sealing import pass_phrase_key
     from quorate.model.problems import Refused, error

@@ -20,7 +20,7 @@ from quorate.client.cluster import Cluster
 from quorate.client.errors import CallFailed
 from quorate.model.base import MutableState, Value, encode_all_fields
 from quorate.model.problems import Refused
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 from quorate.schema.alerts import AlertList, AlertReceiverList
 from quorate.schema.changes import OperationList
 from quorate.schema.checks import CheckList
@@ -155,7 +155,7 @@ class SupportArchive(MutableState):
     def summary(self) -> str:
         """Return in one line what was collected."""
         lines = self.files.get("timeline.txt", b"").count(b"\n")
-        found = (counted(len(self.clocks), "node"), counted(len(self.files), "file"), counted(lines, "line"))
+        found = (pluralize(len(self.clocks), "node"), pluralize(len(self.files), "file"), pluralize(lines, "line"))
         return f"{', '.join(found)} in the timeline"
 
 

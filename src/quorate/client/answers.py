@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple, TypeVar
 
 from quorate.client.errors import OutcomeUnknown, Unavailable
-from quorate.model.base import Damaged, Value, decode
+from quorate.model.base import CorruptData, Value, decode
 from quorate.model.problems import Refused, error
 from quorate.schema.problems import ProblemDocument
 
@@ -23,7 +23,7 @@ def decode_response(response: Response, kind: type[V]) -> V:
     """Decode the body of a successful response. Raise Unavailable if it is malformed."""
     try:
         return decode(response.content, kind, "answer")
-    except Damaged as problem:
+    except CorruptData as problem:
         raise Unavailable([error("unexpected_answer", status=response.status, problem=problem)]) from problem
 
 
@@ -33,7 +33,7 @@ def raise_problems(response: Response) -> None:
         return
     try:
         problems = decode(response.content, ProblemDocument, "answer").problems
-    except Damaged:
+    except CorruptData:
         text = response.content[:200].decode(errors="replace")
         problems = (error("unexpected_answer", status=response.status, problem=text),)
     match response.status:

@@ -19,7 +19,7 @@ from quorate.client.endpoints import Endpoint, endpoints_of, no_connection
 from quorate.client.errors import CallFailed, NoConnection, OutcomeUnknown, Unavailable
 from quorate.client.links import Link, LinkLost, Request
 from quorate.client.renewal import renew_context
-from quorate.model.base import Damaged, MutableState, Value, decode, encode, field
+from quorate.model.base import CorruptData, MutableState, Value, decode, encode, field
 from quorate.model.change_id import RANDOM_BYTES, create_change_id
 from quorate.model.problems import Problem, error
 from quorate.schema.events import Event
@@ -340,5 +340,5 @@ def _who_am_i(response: Response, endpoint: Endpoint) -> WhoAmI:
     """
     try:
         return decode(response.content, WhoAmI, "answer")
-    except Damaged:
+    except CorruptData:
         return WhoAmI(name="", role="", node=endpoint.label)

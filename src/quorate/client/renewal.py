@@ -12,7 +12,7 @@ from typing import Final
 
 from quorate.adapters.profiles import ClientContext, write_context
 from quorate.client.endpoints import Endpoint
-from quorate.model.base import Damaged, Value, decode, replace
+from quorate.model.base import CorruptData, Value, decode, replace
 from quorate.schema.objects import WhoAmI
 from quorate.schema.users import CertificateRenewalRequest, IssuedCertificate
 
@@ -40,7 +40,7 @@ async def renew_context(
             current = await _with_new_certificate(current, post)
         if current != context:
             write_context(directory, current)
-    except (Damaged, OSError):
+    except (CorruptData, OSError):
         return context
     return current
 
@@ -48,7 +48,7 @@ async def renew_context(
 async def _with_new_certificate(
     context: ClientContext, post: Callable[[str, Value], Awaitable[bytes]]
 ) -> ClientContext:
-    """Return the context with a new certificate for the user's key. Raise Damaged or OSError."""
+    """Return the context with a new certificate for the user's key. Raise CorruptData or OSError."""
     from quorate.adapters import pki
 
     request = pki.create_csr(context.key.encode(), "user").decode()

@@ -16,7 +16,7 @@ from quorate.model import keys
 from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.backup.checkpoint import CheckpointState
-from quorate.model.base import Damaged, LocalValue, decode
+from quorate.model.base import CorruptData, LocalValue, decode
 from quorate.model.checks import CheckReport, CheckSpec
 from quorate.model.cluster_certificate import ClusterCertificate
 from quorate.model.drills import Drill
@@ -30,7 +30,7 @@ from quorate.model.planned_moves import PlannedMoves
 from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER, ForcedQuorum, QuorumSpec, QuorumStatus
 from quorate.model.quorum.store_member import MemberStatus
 from quorate.model.quorum.witness_host import EnrolledWitness
-from quorate.model.records import Change, KeyValue, Position
+from quorate.model.records import KeyValue, Position, WatchEvent
 from quorate.model.resources.copies import (
     AT,
     instance_group,
@@ -38,7 +38,7 @@ from quorate.model.resources.copies import (
     instance_intent,
     instance_node,
     instance_resource,
-    may_be_copied,
+    may_be_cloned,
     stored_id,
 )
 from quorate.model.resources.names import full_name
@@ -48,8 +48,8 @@ from quorate.model.resources.type_reports import TypesStatus
 from quorate.model.resources.units import UnitsStatus
 from quorate.model.resources.unmanaged import ServersStatus
 from quorate.model.resources.workload import Assignment, GroupIntent, GroupSetSpec, GroupSpec, GroupStatus, ResourceSpec
-from quorate.model.sessions import Password, SignedIn, SignInLink
-from quorate.model.shared_keys import KeyChange, KeyStatus
+from quorate.model.sessions import ConsoleSession, Password, SignInLink
+from quorate.model.shared_keys import KeyRotation, KeyStatus
 from quorate.model.topology import AdaptersStatus, NetworkSpec, PathsStatus
 from quorate.model.users import UserCertificate
 from quorate.model.versions import Software
@@ -94,7 +94,7 @@ _TABLES: Final[dict[str, Callable[[ClusterView, str, _Record], None]]] = {
     keys.DRILL: lambda view, name, record: record.put(view.drills, name, Drill),
     keys.USER: lambda view, name, record: record.put(view.users, name, UserCertificate),
     keys.PASSWORD: lambda view, name, record: record.put(view.passwords, name, Password),
-    keys.SESSION: lambda view, name, record: record.put(view.sessions, name, SignedIn),
+    keys.SESSION: lambda view, name, record: record.put(view.sessions, name, ConsoleSession),
     keys.SIGN_IN_LINK: lambda view, name, record: record.put(view.sign_in_links, name, SignInLink),
     keys.WITNESS: lambda view, name, record: record.put(view.witnesses, name, EnrolledWitness),
     keys.SPEC_TYPE: lambda view, name, record: record.put(view.registered_types, name, RegisteredType),
@@ -152,7 +152,7 @@ class ClusterView:
         self.users: dict[str, Versioned[UserCertificate]] = {}
         """The certificates of users, by the hash of the public key."""
         self.passwords: dict[str, Versioned[Password]] = {}
-        self.sessions: dict[str, Versioned[SignedIn]] = {}
+        self.sessions: dict[str, Versioned[ConsoleSession]] = {}
         self.sign_in_links: dict[str, Versioned[SignInLink]] = {}
         self.alert_receivers: dict[str, Versioned[AlertReceiver]] = {}
         """The receivers of alerts, by name in lower case."""
@@ -203,7 +203,7 @@ class ClusterView:
         self.networks: dict[str, Versioned[NetworkSpec]] = {}
         self.adapters: dict[int, Versioned[AdaptersStatus]] = {}
         self.store_members: dict[int, Versioned[MemberStatus]] = {}
-        self.key_change: Versioned[KeyChange] | None = None
+        self.key_change: Versioned[KeyRotation] | None = None
         self.cluster_certificate: Versioned[ClusterCertificate] | None = None
         self.key_statuses: dict[int, Versioned[KeyStatus]] = {}
         """What each node reports about its keys, by node; `QUORUM_VOTER` stands for a witness host."""
@@ -265,7 +265,7 @@ class ClusterView:
         for item in kept:
             self._update_key(item.key, item.value, item.mod_revision)
 
-    def apply(self, position: Position, changes: Iterable[Change]) -> None:
+    def apply(self, position: Position, changes: Iterable[WatchEvent]) -> None:
         """Apply watch events from the store."""
         kept = list(changes)
         self.authority.apply(position, kept)
@@ -307,7 +307,7 @@ class ClusterView:
         try:
             self._store(_Record(key, value, revision))
             self.corrupt.pop(key, None)
-        except (Damaged, ValueError) as error:
+        except (CorruptData, ValueError) as error:
             self.corrupt[key] = str(error)
 
     def _store(self, record: _Record) -> None:
@@ -377,7 +377,7 @@ class ClusterView:
             case keys.FORMED:
                 self.formed = record.read(FormingRecord)
             case keys.KEY_CHANGE:
-                self.key_change = record.read(KeyChange)
+                self.key_change = record.read(KeyRotation)
             case keys.CLUSTER_CERTIFICATE:
                 self.cluster_certificate = record.read(ClusterCertificate)
             case keys.FORCED:
@@ -456,7 +456,7 @@ class ClusterView:
                 wanted = instance_intent(intent.record, node) if stored.record.is_cloned else GroupIntent()
                 self.intents[instance] = Versioned(wanted, intent.revision)
             members = self.resources_of[instance] = {}
-            for spec in filter(may_be_copied, self.resources_of.get(stored.record.id, {}).values()):
+            for spec in filter(may_be_cloned, self.resources_of.get(stored.record.id, {}).values()):
                 made = members[instance_id(spec.id, node)] = instance_resource(spec, node)
                 self.resources[made.id] = Versioned(made, self.resources[spec.id].revision)
         self._count_group(instance)

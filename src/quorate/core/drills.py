@@ -27,7 +27,7 @@ from quorate.model.drills import ACTIVE, Drill, DrilledGroup, DrillState
 from quorate.model.nodes import NodeIntent
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.configuration import QUORUM_VOTER
-from quorate.model.shown_text import counted, seconds
+from quorate.model.shown_text import pluralize, seconds
 
 DRILL_TIMEOUT_S: Final = 240.0
 """A drill has failed if the cluster has not recovered after this many seconds."""
@@ -237,9 +237,7 @@ def drill_sentence(drill: Drill) -> str:
     )
     if drill.groups:
         longest = seconds(drill.groups[0].away_ms)
-        text += (
-            f"; {counted(len(drill.groups), 'group')} did not work for {'at most ' * (len(drill.groups) > 1)}{longest}"
-        )
+        text += f"; {pluralize(len(drill.groups), 'group')} did not work for {'at most ' * (len(drill.groups) > 1)}{longest}"
     return text
 
 

@@ -11,10 +11,10 @@ from collections.abc import Collection, Mapping
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.quorum.configuration import QUORUM_VOTER
-from quorate.model.shared_keys import KEY_STEPS, KeyChange, KeyStatus, NodeKeys, certificates
+from quorate.model.shared_keys import KEY_STEPS, KeyRotation, KeyStatus, NodeKeys, split_pem_bundle
 
 
-def next_state(change: KeyChange, key_progress: Mapping[int, KeyStatus], up: Collection[int]) -> KeyChange | None:
+def next_state(change: KeyRotation, key_progress: Mapping[int, KeyStatus], up: Collection[int]) -> KeyRotation | None:
     """Return the next state of a key rotation, for the coordinator to record; None if nothing changes now.
 
     The first node that takes the step *accept* generates the new keys. If it is lost before another node has them,
@@ -23,7 +23,7 @@ def next_state(change: KeyChange, key_progress: Mapping[int, KeyStatus], up: Col
     if change.step == "done":
         return None
     in_order = sorted(up, key=lambda node: (node == QUORUM_VOTER, node))  # a witness host gets the keys from a node
-    behind = [node for node in in_order if node not in key_progress or not key_progress[node].has_taken(change)]
+    behind = [node for node in in_order if node not in key_progress or not key_progress[node].has_completed(change)]
     if not behind:
         return replace(change, step=KEY_STEPS[KEY_STEPS.index(change.step) + 1], node_in_turn=None)
     if change.node_in_turn in behind:
@@ -40,19 +40,19 @@ def participants(view: ClusterView) -> frozenset[int]:
     )
 
 
-def key_holders(change: KeyChange, key_progress: Mapping[int, KeyStatus], up: Collection[int]) -> tuple[int, ...]:
+def key_holders(change: KeyRotation, key_progress: Mapping[int, KeyStatus], up: Collection[int]) -> tuple[int, ...]:
     """Return the nodes that are up and already have the new keys."""
     nodes = (node for node in up if node != QUORUM_VOTER and node in key_progress)
     return tuple(sorted(node for node in nodes if key_progress[node].number >= change.number))
 
 
-def missed_step(change: KeyChange, progress: KeyStatus) -> bool:
+def missed_step(change: KeyRotation, progress: KeyStatus) -> bool:
     """Return True if the rotation is recorded as done, but the node with this progress still accepts the old keys.
 
     The node was off during the last steps, or an evicted machine has changed the record of the rotation. Such a machine
     can write to the store until all nodes reject its keys.
     """
-    return change.step == "done" and not progress.has_taken(replace(change, step="refuse"))
+    return change.step == "done" and not progress.has_completed(replace(change, step="refuse"))
 
 
 def keys_to_adopt(
@@ -88,5 +88,7 @@ def key_generation(held: NodeKeys) -> tuple[int, int]:
 
 def _accept_each_other(one: NodeKeys, other: NodeKeys) -> bool:
     """Return True if each of two nodes trusts the CA that signed the other's certificate."""
-    signing = [certificates(held.node_authorities)[0] for held in (one, other)]
-    return signing[0] in certificates(other.node_authorities) and signing[1] in certificates(one.node_authorities)
+    signing = [split_pem_bundle(held.node_authorities)[0] for held in (one, other)]
+    return signing[0] in split_pem_bundle(other.node_authorities) and signing[1] in split_pem_bundle(
+        one.node_authorities
+    )

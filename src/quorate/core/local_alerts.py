@@ -13,7 +13,7 @@ from quorate.model.alerts import CANNOT_REPORT, Alert, AlertReceiver, Delivery
 from quorate.model.base import Value, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, warning
-from quorate.model.shown_text import listed
+from quorate.model.shown_text import join_names
 
 HOLD_S: Final = 30.0
 """How long the problem must last. An election or a short network outage is over by then."""
@@ -117,7 +117,7 @@ def describe_local_state(view: ClusterView, others: Collection[NodeSpec], report
 
 
 def _some(names: Sequence[str]) -> str:
-    return listed([*names[:MAX_NAMES], f"{len(names) - MAX_NAMES} more"] if names[MAX_NAMES:] else names)
+    return join_names([*names[:MAX_NAMES], f"{len(names) - MAX_NAMES} more"] if names[MAX_NAMES:] else names)
 
 
 def receiver_filter_problems(view: ClusterView) -> list[Problem]:

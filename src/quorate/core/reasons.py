@@ -14,7 +14,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.model.messages.message import filled, with_kind
 from quorate.model.messages.reasons import CAUSES, PROOFS, REASONS
 from quorate.model.resources.workload import Reason, ResourceState, shown_state
-from quorate.model.shown_text import counted, in_state, readable
+from quorate.model.shown_text import pluralize, readable, state_phrase
 
 NameOf = Callable[[int], str]
 """A function that returns the name of a node for its number."""
@@ -48,7 +48,7 @@ def reason_sentence(reason: Reason, name_of: NameOf, *, past: bool = False) -> s
         "to": f" to {name_of(reason.node)}" if reason.node else "",
         "place": f", or its {readable(reason.detail)}," if reason.detail not in {"", "node"} else "",
         "because": f": {reason.detail}" if reason.detail else "",
-        "others": counted(int(reason.detail), "other group") if reason.detail.isdecimal() else "other groups",
+        "others": pluralize(int(reason.detail), "other group") if reason.detail.isdecimal() else "other groups",
         "best": name_of(int(reason.detail)) if reason.detail.isdecimal() else "the best node",
         "where": f"the {readable(reason.subject)} of " if reason.subject not in {"", "node"} else "",
     }
@@ -59,7 +59,7 @@ def reason_sentence(reason: Reason, name_of: NameOf, *, past: bool = False) -> s
 def resource_state_text(state: ResourceState) -> str:
     """Format a resource state as the text after its name, such as "is online". Say if it cannot run."""
     unable = {"cannot_here": " (it cannot run there)", "cannot_anywhere": " (it cannot run on any node)"}
-    return in_state(shown_state(state)) + unable.get(state, "")
+    return state_phrase(shown_state(state)) + unable.get(state, "")
 
 
 def cause_sentence(cause: str) -> str:

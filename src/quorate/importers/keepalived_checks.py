@@ -10,7 +10,7 @@ from typing import Final
 from quorate.importers.drafts import Drafts, parse_duration_ms, parse_unsigned
 from quorate.importers.keepalived_tree import Statement
 from quorate.importers.report import ImportReport
-from quorate.model.checks import RANGES, read_target
+from quorate.model.checks import RANGES, parse_target
 from quorate.model.problems import warning
 from quorate.model.resources.health_check import COMMAND_PREFIX
 from quorate.schema.checks import CheckSettings
@@ -51,7 +51,7 @@ class CheckBuilder:
         members = (self._drafts.resources[member] for member in self._drafts.groups[group].members)
         if any(one.properties.get("network") == interface for one in members):
             source.accept()
-        elif read_target(target := f"link:{interface}") is not None:
+        elif parse_target(target := f"link:{interface}") is not None:
             self._need(
                 group, source, target, CheckSettings(targets=(target,), interval_ms=LINK_INTERVAL_MS, failures=1)
             )

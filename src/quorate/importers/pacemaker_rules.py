@@ -15,7 +15,7 @@ from quorate.importers.cib_values import INFINITY, Pairs, parse_score
 from quorate.importers.drafts import Drafts, parse_duration_ms, parse_unsigned, sanitize_name
 from quorate.importers.pacemaker_primitives import Primitive
 from quorate.model.base import MutableState
-from quorate.model.checks import read_target
+from quorate.model.checks import parse_target
 from quorate.model.problems import warning
 from quorate.schema.checks import CheckSettings
 
@@ -42,7 +42,7 @@ class NodeAttributes(MutableState):
         """Add the check for the ping agent. `element` is the primitive, or the clone around it."""
         report, given = drafts.report, primitive.parameters()
         hosts = given["host_list"].value.replace(",", " ").split() if "host_list" in given else []
-        targets = tuple(f"ping://{host}" for host in hosts if read_target(f"ping://{host}"))
+        targets = tuple(f"ping://{host}" for host in hosts if parse_target(f"ping://{host}"))
         if len(targets) < len(hosts) or not hosts:
             report.mark_skipped(element, warning("import_ping_names", name=element.title))
             return

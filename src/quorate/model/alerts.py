@@ -10,7 +10,7 @@ from typing import Final, Literal
 from quorate.model.base import Value
 from quorate.model.secret import Secret
 
-AlertWay = Literal["mail", "webhook", "command"]
+AlertMode = Literal["mail", "webhook", "command"]
 AlertSeverity = Literal["error", "warning"]
 INCIDENT: Final = "incident"
 """The kind of an alert about a failure that moved groups. All other kinds are codes of problems."""
@@ -24,7 +24,7 @@ class AlertReceiver(Value, frozen=True, kw_only=True):
     name: str
     managed_by: str = ""
     """The label of the configuration file that manages this object (decision 0191), or empty."""
-    way: AlertWay
+    way: AlertMode
     target: str
     """The mail addresses, the URL of the webhook, or the path of the command. Empty if the URL is a secret."""
     severity: AlertSeverity = "warning"

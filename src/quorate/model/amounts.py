@@ -22,7 +22,7 @@ def example_of(unit: str) -> str:
     return "90s, 15min or 2h" if unit in _TIMES else "500MiB or 2GiB" if unit in _SIZES else ""
 
 
-def read_amount(text: str, unit: str, *, bare: str = "") -> int | float | None:
+def parse_amount(text: str, unit: str, *, bare: str = "") -> int | float | None:
     """Parse a duration or size into `unit`, as an integer if possible. Return None if it is invalid.
 
     A number without a unit is in the unit `bare`, or else in `unit`.
@@ -35,13 +35,13 @@ def read_amount(text: str, unit: str, *, bare: str = "") -> int | float | None:
     return parts / size if parts % size else parts // size
 
 
-def size_text(size_bytes: int) -> str:
+def format_size(size_bytes: int) -> str:
     """Format a measured size, rounded, such as `1.5 GiB`."""
     name, size = next((one for one in _SIZES.items() if size_bytes >= one[1]), ("bytes", 1))
     return f"{size_bytes / size:.{int(size_bytes < 10 * size)}f}".removesuffix(".0") + f" {name}"
 
 
-def amount_text(amount: float, unit: str) -> str:
+def format_amount(amount: float, unit: str) -> str:
     """Format an amount in the largest unit that keeps it exact, such as `1 h` for 3,600,000 ms."""
     scale = _scale(unit)
     for name, size in scale.items():

@@ -40,7 +40,7 @@ class MutableState(msgspec.Struct):
 T = TypeVar("T")
 
 
-class Damaged(ValueError):
+class CorruptData(ValueError):
     """Raised if bytes cannot be decoded to the expected value. `where` names the key or file."""
 
     def __init__(self, where: str, why: str) -> None:
@@ -94,7 +94,7 @@ def encode_all_fields(value: Value) -> bytes:
 
 def _complete(value: Value) -> msgspec.Struct:
     # msgspec does this for the status of 1,000 groups in a tenth of the time that a loop in Python takes.
-    return msgspec.convert(value, prepared(_complete_type(type(value))), from_attributes=True)
+    return msgspec.convert(value, prepare_type(_complete_type(type(value))), from_attributes=True)
 
 
 @cache
@@ -119,7 +119,7 @@ _preparing: Final = threading.RLock()
 _prepared: Final[dict[object, object]] = {}
 
 
-def prepared(kind: type[T]) -> type[T]:
+def prepare_type(kind: type[T]) -> type[T]:
     """Have msgspec analyze a type under a lock, and return it. Use this wherever threads may decode the type.
 
     msgspec analyzes a type on first use. If a second thread uses it meanwhile, the process crashes.
@@ -136,8 +136,8 @@ def encode(value: object) -> bytes:
 
 
 def decode(data: bytes, kind: type[T], where: str = "value") -> T:
-    """Parse JSON as a value of type `kind`. Raise Damaged if it is invalid."""
+    """Parse JSON as a value of type `kind`. Raise CorruptData if it is invalid."""
     try:
-        return msgspec.json.decode(data, type=prepared(kind))
+        return msgspec.json.decode(data, type=prepare_type(kind))
     except DECODING_ERRORS as error:
-        raise Damaged(where, str(error)) from error
+        raise CorruptData(where, str(error)) from error

@@ -10,9 +10,9 @@ import ipaddress
 import re
 from typing import Final, Literal
 
-from quorate.model.amounts import read_amount
+from quorate.model.amounts import parse_amount
 from quorate.model.base import LocalValue, Value
-from quorate.model.resources.health_check import HealthCheck, read_health_check
+from quorate.model.resources.health_check import HealthCheck, parse_health_check
 
 RANGES: Final = {
     "interval_ms": (100, 3_600_000),
@@ -72,7 +72,7 @@ class LinkCheck(LocalValue):
     interface: str
 
 
-class FreeCheck(LocalValue):
+class FreeSpaceCheck(LocalValue):
     """Passes if a directory's file system has at least this much space for unprivileged users."""
 
     directory: str
@@ -80,10 +80,10 @@ class FreeCheck(LocalValue):
     size_bytes: float = 0
 
 
-Target = HealthCheck | PingCheck | LinkCheck | FreeCheck
+Target = HealthCheck | PingCheck | LinkCheck | FreeSpaceCheck
 
 
-def read_target(text: str) -> Target | None:
+def parse_target(text: str) -> Target | None:
     """Parse a check target. Return None if it is invalid.
 
     Valid forms are those of a health check, `ping://ADDRESS`, `link:INTERFACE`, `free:/PATH:10%` and `free:/PATH:5GiB`.
@@ -99,8 +99,8 @@ def read_target(text: str) -> Target | None:
     if found := re.fullmatch(r"link:([^\s/:]{1,15})", text):
         return LinkCheck(found[1])
     if found := re.fullmatch(r"free:(/.*):([1-9][0-9]?)%", text):
-        return FreeCheck(found[1], percent=int(found[2]))
+        return FreeSpaceCheck(found[1], percent=int(found[2]))
     if found := re.fullmatch(r"free:(/.*):([^:]+[A-Za-z])", text):
-        size_bytes = read_amount(found[2], "bytes")
-        return FreeCheck(found[1], size_bytes=size_bytes) if size_bytes else None
-    return read_health_check(text)
+        size_bytes = parse_amount(found[2], "bytes")
+        return FreeSpaceCheck(found[1], size_bytes=size_bytes) if size_bytes else None
+    return parse_health_check(text)

@@ -13,7 +13,7 @@ from quorate.model.base import LocalValue, Value
 
 Version = tuple[int, ...]
 
-LAST_STEPS: Final[dict[Version, Version]] = {(3, 5): (3, 5, 26), (3, 6): (3, 6, 11)}
+MIN_BEFORE_UPGRADE: Final[dict[Version, Version]] = {(3, 5): (3, 5, 26), (3, 6): (3, 6, 11)}
 """Minimum version that all members must run before any of them leaves the series, by etcd's upgrade guides.
 
 etcd 3.5 before 3.5.26 can store a voter as a learner, and 3.6 then exits at every start (etcd issue 19557)."""
@@ -43,7 +43,7 @@ class EtcdReport(Value, frozen=True, kw_only=True):
     """True from an upgrade of the node until its member runs the installed version, or turns out to keep its own."""
 
 
-class UnsafeStep(LocalValue):
+class UnsafeUpgrade(LocalValue):
     """Why a member must not start with a version, and which version to install first."""
 
     why: str
@@ -59,12 +59,12 @@ def numbers(version: str) -> Version:
     return tuple(int(number) for number in found.groups() if number is not None) if found else ()
 
 
-def dotted(version: Version) -> str:
+def format_version(version: Version) -> str:
     """Return a version or a series as text."""
     return ".".join(map(str, version))
 
 
-def unsafe_step(known: EtcdVersions, offered: str) -> UnsafeStep | None:
+def check_etcd_upgrade(known: EtcdVersions, offered: str) -> UnsafeUpgrade | None:
     """Return why a member of this cluster must not start with the version `offered`.
 
     Return None if it may, and also if one of the versions is not known.
@@ -73,18 +73,24 @@ def unsafe_step(known: EtcdVersions, offered: str) -> UnsafeStep | None:
     if not series or not data or series == data:
         return None
     if series < data:
-        return UnsafeStep(f"it cannot read the data of the cluster, which are those of etcd {known.data}", _of(data))
+        return UnsafeUpgrade(f"it cannot read the data of the cluster, which are those of etcd {known.data}", _of(data))
     following = (data[0], data[1] + 1)
     if series > following:
-        why = f"the data of the cluster are those of etcd {known.data}, and etcd cannot skip {dotted(following)}"
-        return UnsafeStep(why, _of(following), everywhere=True)
-    needed = LAST_STEPS.get(data, ())
+        why = (
+            f"the data of the cluster are those of etcd {known.data}, and etcd cannot skip {format_version(following)}"
+        )
+        return UnsafeUpgrade(why, _of(following), everywhere=True)
+    needed = MIN_BEFORE_UPGRADE.get(data, ())
     if older := [f"{name} has {one}" for name, one in sorted(known.members.items()) if () < numbers(one) < needed]:
-        why = f"all members must first run {dotted(needed)} or later, but {', '.join(older)}"
-        return UnsafeStep(why, _of(data), everywhere=True)
+        why = f"all members must first run {format_version(needed)} or later, but {', '.join(older)}"
+        return UnsafeUpgrade(why, _of(data), everywhere=True)
     return None
 
 
 def _of(series: Version) -> str:
     """Describe the versions of a series from which the next upgrade is possible."""
-    return f"{dotted(LAST_STEPS[series])} or a later {dotted(series)}" if series in LAST_STEPS else dotted(series)
+    return (
+        f"{format_version(MIN_BEFORE_UPGRADE[series])} or a later {format_version(series)}"
+        if series in MIN_BEFORE_UPGRADE
+        else format_version(series)
+    )

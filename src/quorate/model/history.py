@@ -62,7 +62,7 @@ def pack(edits: tuple[Edit, ...]) -> PastValues:
 
 
 def unpack(record: PastValues, where: str) -> tuple[Edit, ...]:
-    """Return the edits that a record stores. Raise Damaged if they cannot be decoded."""
+    """Return the edits that a record stores. Raise CorruptData if they cannot be decoded."""
     if not record.packed:
         return record.edits
     return decode(decompress(record.packed, MAX_PLAIN_BYTES, where), tuple[Edit, ...], where)

@@ -198,11 +198,11 @@ def fencing(node: int) -> str:
     return f"{FENCING}{node}"
 
 
-def checkpoint(resource: str, own: str) -> str:
+def checkpoint(resource: str, checkpoint_id: str) -> str:
     """Return the key of the state of one checkpoint of a resource."""
-    return f"{CHECKPOINT}{resource}/{own}"
+    return f"{CHECKPOINT}{resource}/{checkpoint_id}"
 
 
-def checkpoint_chunk(resource: str, own: str, slot: str, number: int) -> str:
+def checkpoint_chunk(resource: str, checkpoint_id: str, slot: str, number: int) -> str:
     """Return the key of one chunk of the content of a checkpoint."""
-    return f"{CHECKPOINT_DATA}{resource}/{own}/{slot}/{number:03}"
+    return f"{CHECKPOINT_DATA}{resource}/{checkpoint_id}/{slot}/{number:03}"

@@ -10,7 +10,7 @@ MAX_LINES: Final = 10
 PERIOD_S: Final = 60.0
 
 
-class LineLimit:
+class LogRateLimiter:
     """A per-kind rate limiter for log lines. The number of kinds must be bounded."""
 
     def __init__(self, max_lines: int = MAX_LINES) -> None:

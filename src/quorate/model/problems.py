@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final, TypeVar
 
 from quorate.model.base import Value
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 
 T = TypeVar("T")
 
@@ -120,7 +120,7 @@ def limited_problems(
     """Return problems for the first `max_problems` entries of `found`, plus one that counts the rest."""
     problems = [problem(each) for each in found[:max_problems]]
     if len(found) > max_problems:
-        problems.append(error("more_problems", more=counted(len(found) - max_problems, "more problem")))
+        problems.append(error("more_problems", more=pluralize(len(found) - max_problems, "more problem")))
     return problems
 
 

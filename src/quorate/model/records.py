@@ -49,7 +49,7 @@ class Equals(LocalValue):
 Guard = Absent | Unchanged | Equals
 
 
-class Revised(Protocol):
+class HasRevision(Protocol):
     """A record read from the store, with its modification revision."""
 
     @property
@@ -58,7 +58,7 @@ class Revised(Protocol):
         ...
 
 
-def guard(key: str, known: Revised | None) -> Guard:
+def guard(key: str, known: HasRevision | None) -> Guard:
     """Return a guard that a key is unchanged since `known` was read. None means that it did not exist."""
     return Absent(key) if known is None else Unchanged(key, known.revision)
 
@@ -79,7 +79,7 @@ class Delete(LocalValue):
 Write = Put | Delete
 
 
-class Snapshot(LocalValue):
+class StoreSnapshot(LocalValue):
     """The result of a read: all requested keys that exist, as of one `position`."""
 
     position: Position
@@ -90,7 +90,7 @@ class Snapshot(LocalValue):
         return next((item for item in self.items if item.key == key), None)
 
 
-class Committed(LocalValue):
+class CommitResult(LocalValue):
     """The result of a guarded transaction.
 
     `succeeded` is true if all guards held and the writes were applied. Otherwise `current` has the guarded keys that
@@ -102,7 +102,7 @@ class Committed(LocalValue):
     current: tuple[KeyValue, ...] = ()
 
 
-class Change(LocalValue):
+class WatchEvent(LocalValue):
     """One change that a watch reports. `value` is None if the key was deleted."""
 
     key: str
@@ -118,4 +118,4 @@ class WatchBatch(LocalValue):
     """
 
     position: Position
-    changes: tuple[Change, ...]
+    changes: tuple[WatchEvent, ...]

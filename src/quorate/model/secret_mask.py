@@ -17,7 +17,7 @@ from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-HIDDEN: Final = b"***"
+MASK: Final = b"***"
 LONG_BYTES: Final = 4
 """Minimum length of secrets that are masked wherever they occur.
 
@@ -33,20 +33,20 @@ class SecretMask:
         self._forms = sorted({form for part in self.parts for form in _forms(part) if len(form) > 1})
         self._longest = max(map(len, self._forms), default=0)
 
-    def hide(self, text: str) -> str:
+    def mask(self, text: str) -> str:
         """Return the text with all secrets masked."""
         if not self._forms or not text:
             return text
         return MaskedStream(self).feed(text.encode(errors="replace"), is_last=True).decode(errors="replace")
 
-    def hide_and_shorten(self, text: str, limit: int) -> str:
+    def mask_and_truncate(self, text: str, limit: int) -> str:
         """Mask the secrets, then truncate the text to `limit` characters."""
-        hidden = self.hide(text)
+        hidden = self.mask(text)
         return hidden if len(hidden) <= limit else hidden[: limit - 1] + "…"
 
     def partial_match_length(self, data: bytes) -> int:
         """Return the length of the longest suffix of the data that could be a prefix of a secret."""
-        return _longest_beginning(data[max(data.rfind(b"\n") + 1, len(data) - self._longest) :], self._forms)
+        return _longest_prefix(data[max(data.rfind(b"\n") + 1, len(data) - self._longest) :], self._forms)
 
     def places(self, data: bytes) -> list[tuple[int, int]]:
         """Return the sorted start and end offsets of all secrets in the data. They can overlap."""
@@ -81,7 +81,7 @@ class MaskedStream:
             if begin == 0 and self._passed:
                 continue  # the previous call handled this match, with its left context
             if begin >= at:
-                pieces += (data[at:begin], HIDDEN)
+                pieces += (data[at:begin], MASK)
             at = max(at, end)
         pieces.append(data[at:until])
         keep = max(until - 1, 0)  # one more byte shows if a word begins after it
@@ -100,7 +100,7 @@ def complete_lines(data: bytes, limit: int, *, keep_tail: bool = False) -> str:
     return ("…{}" if keep_tail else "{}…").format(kept.decode(errors="replace"))
 
 
-def _longest_beginning(data: bytes, forms: Sequence[bytes]) -> int:
+def _longest_prefix(data: bytes, forms: Sequence[bytes]) -> int:
     """Return the length of the longest suffix of the data that is a prefix of one of the sorted forms."""
     for at in range(len(data)):
         end = data[at:]

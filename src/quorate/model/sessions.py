@@ -10,11 +10,11 @@ from typing import Final
 from quorate.model.base import Value
 from quorate.model.users import RoleName
 
-SESSION_S: Final = 12 * 3600.0
+SESSION_TTL_S: Final = 12 * 3600.0
 """Maximum lifetime of a session."""
-IDLE_S: Final = 1800.0
+IDLE_TIMEOUT_S: Final = 1800.0
 """Idle timeout of an administrator's session."""
-LINK_S: Final = 60.0
+LINK_TTL_S: Final = 60.0
 """Lifetime of a sign-in link."""
 
 
@@ -29,7 +29,7 @@ class Password(Value, frozen=True, kw_only=True):
     author: str = ""
 
 
-class SignedIn(Value, frozen=True, kw_only=True):
+class ConsoleSession(Value, frozen=True, kw_only=True):
     """A console session, stored under the hash of its session key."""
 
     name: str
@@ -50,4 +50,4 @@ class SignInLink(Value, frozen=True, kw_only=True):
     role: RoleName
     until_s: float
     credential: str = ""
-    """The certificate or node that gave access, as in `SignedIn`."""
+    """The certificate or node that gave access, as in `ConsoleSession`."""

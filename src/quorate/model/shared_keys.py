@@ -21,12 +21,12 @@ KeyStep = Literal["accept", "send", "refuse", "done"]
 KEY_STEPS: Final[tuple[KeyStep, ...]] = ("accept", "send", "refuse", "done")
 
 
-def certificates(bundle: str) -> list[str]:
+def split_pem_bundle(bundle: str) -> list[str]:
     """Split a PEM bundle into its certificates."""
     return [f"{part.strip()}\n{_CERTIFICATE_END}" for part in bundle.split(_CERTIFICATE_END) if part.strip()]
 
 
-class KeyChange(Value, frozen=True, kw_only=True):
+class KeyRotation(Value, frozen=True, kw_only=True):
     """The latest rotation of the shared keys."""
 
     number: int
@@ -42,7 +42,7 @@ class KeyStatus(Value, frozen=True, kw_only=True):
     number: int
     step: KeyStep
 
-    def has_taken(self, change: KeyChange) -> bool:
+    def has_completed(self, change: KeyRotation) -> bool:
         """Return True if the node has completed the current step of this rotation."""
         return (self.number, KEY_STEPS.index(self.step)) >= (change.number, KEY_STEPS.index(change.step))
 
@@ -78,8 +78,10 @@ class NodeKeys(Value, frozen=True, kw_only=True):
     """The next set of shared keys. Nodes accept these keys, but do not use them yet."""
 
 
-def next_replacement(last: KeyChange | None) -> KeyChange:
+def next_rotation(last: KeyRotation | None) -> KeyRotation:
     """Return the record that starts a new rotation. An unfinished one is abandoned."""
     return (
-        KeyChange(number=2) if last is None else replace(last, number=last.number + 1, step="accept", node_in_turn=None)
+        KeyRotation(number=2)
+        if last is None
+        else replace(last, number=last.number + 1, step="accept", node_in_turn=None)
     )

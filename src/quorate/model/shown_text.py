@@ -33,17 +33,17 @@ def capitalized(text: str) -> str:
     return text[:1].upper() + text[1:] if first.rstrip(".,:;").isalpha() else text
 
 
-def counted(number: int, noun: str) -> str:
+def pluralize(number: int, noun: str) -> str:
     """Return the number and its noun, pluralized with `s` unless the number is 1."""
     return f"{number} {noun}" if number == 1 else f"{number} {noun}s"
 
 
-def in_state(state: str) -> str:
+def state_phrase(state: str) -> str:
     """Return the words that follow the name of a group or resource in this state, such as `is online`."""
     return "has failed" if state == "failed" else f"is {readable(state)}"
 
 
-def listed(names: Sequence[str], last: str = "and") -> str:
+def join_names(names: Sequence[str], last: str = "and") -> str:
     """Join names into a list such as "n1, n2 or n3"."""
     return names[0] if len(names) == 1 else f"{', '.join(names[:-1])} {last} {names[-1]}"
 

@@ -18,7 +18,7 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Final
 
-from quorate.model.line_limit import LineLimit
+from quorate.model.line_limit import LogRateLimiter
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 
@@ -103,7 +103,7 @@ class LibraryLog(logging.Handler):
     def __init__(self, target: DaemonLog, now_s: Callable[[], float] = boot_time_s) -> None:
         super().__init__(logging.WARNING)
         self._target, self._now_s = target, now_s
-        self._limit = LineLimit()
+        self._limit = LogRateLimiter()
 
     @override
     def emit(self, record: logging.LogRecord) -> None:

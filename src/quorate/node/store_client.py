@@ -12,16 +12,16 @@ from quorate.core.authority.step_context import CommitRequest, NotExecuted, Outc
 from quorate.core.authority.timings import Timings
 from quorate.model.records import (
     Absent,
-    Change,
-    Committed,
+    CommitResult,
     Delete,
     Equals,
     Guard,
     KeyValue,
     Put,
-    Snapshot,
+    StoreSnapshot,
     Unchanged,
     WatchBatch,
+    WatchEvent,
     Write,
 )
 from quorate.ports.store import OutcomeUnknown, Store, StoreAlarm, StoreError
@@ -46,7 +46,9 @@ class PrefixedStore:
         self._prefix = prefix
         self._durations = durations if durations is not None else Measurements().store_latency
 
-    async def read(self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0) -> Snapshot:
+    async def read(
+        self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0
+    ) -> StoreSnapshot:
         """Read keys and prefixes of the cluster, as `Store.read` describes."""
         sent_at = boot_time_s()
         snapshot = await self._store.read(
@@ -57,17 +59,17 @@ class PrefixedStore:
         self._durations["read"].add(boot_time_s() - sent_at)
         # Process many keys in a thread, so that the daemon still shows progress.
         if len(snapshot.items) > MANY_ITEMS:
-            return Snapshot(snapshot.position, await in_thread(self._items, snapshot.items))
-        return Snapshot(snapshot.position, self._items(snapshot.items))
+            return StoreSnapshot(snapshot.position, await in_thread(self._items, snapshot.items))
+        return StoreSnapshot(snapshot.position, self._items(snapshot.items))
 
-    async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> Committed:
+    async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         """Write to the store if all guards hold, as `Store.commit` describes."""
         sent_at = boot_time_s()
         result = await self._store.commit(
             [self._guard(guard) for guard in guards], [self._write(write) for write in writes], timeout_s=timeout_s
         )
         self._durations["write"].add(boot_time_s() - sent_at)
-        return Committed(result.position, result.succeeded, self._items(result.current))
+        return CommitResult(result.position, result.succeeded, self._items(result.current))
 
     async def watch(self, prefix: str, *, after_revision: int) -> AsyncGenerator[WatchBatch]:
         """Return the changes of all keys below a prefix, as `Store.watch` describes."""
@@ -79,9 +81,9 @@ class PrefixedStore:
             if isinstance(batches, AsyncGenerator):
                 await batches.aclose()  # closing this watch also closes the connection that it uses
 
-    def _change(self, change: Change) -> Change:
+    def _change(self, change: WatchEvent) -> WatchEvent:
         key = change.key.removeprefix(self._prefix)
-        return Change(key, change.value, change.mod_revision, change.create_revision)
+        return WatchEvent(key, change.value, change.mod_revision, change.create_revision)
 
     def _items(self, items: Iterable[KeyValue]) -> tuple[KeyValue, ...]:
         return tuple(
@@ -145,7 +147,7 @@ RESEND_AFTER: Final = (0.25, 0.35)
 """The fractions of its timeout after which a transaction without a response is sent again."""
 
 
-async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> Committed:
+async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> CommitResult:
     """Execute a transaction, and send it again if no response comes soon. Raises StoreError.
 
     A transaction can be lost during a leader election. Only one that writes one of its own guarded keys is resent,
@@ -153,7 +155,7 @@ async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> Com
     """
     written = {write.key for write in request.writes}
     is_executed_once = any(guard.key in written for guard in request.guards if not isinstance(guard, Equals))
-    attempts, done = list[asyncio.Task[Committed]](), set[asyncio.Task[Committed]]()
+    attempts, done = list[asyncio.Task[CommitResult]](), set[asyncio.Task[CommitResult]]()
     ends_at_s = boot_time_s() + timeout_s
     try:
         for part in (*(RESEND_AFTER if is_executed_once else ()), None):

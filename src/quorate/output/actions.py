@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from typing import Final, Literal
 
 from quorate.model.base import LocalValue
-from quorate.model.shown_text import counted, seconds
+from quorate.model.shown_text import pluralize, seconds
 from quorate.schema.previews import Preview, StepView
 
 Kind = Literal["groups", "nodes", "resources"]
@@ -325,7 +325,7 @@ def consequences(preview: Preview, groups: int = 0) -> Consequences:
     if rows and groups > len(affected):
         facts.append(("Other groups", f"{groups - len(affected)} not affected"))
     if anyway := {step.group for step in preview.steps if step.anyway} - steps.keys():
-        facts.append(("Under way anyway", f"{counted(len(anyway), 'other group')} will move, start or stop"))
+        facts.append(("Under way anyway", f"{pluralize(len(anyway), 'other group')} will move, start or stop"))
     if not preview.settled:
         facts.append(("Not all steps", "more would follow"))
     return Consequences(_summary(preview, rows, offline, waiting), bool(worst), tuple(rows), tuple(facts))
@@ -355,9 +355,9 @@ def _summary(preview: Preview, rows: list[Consequence], offline: list[Consequenc
         return f"{rows[0].group} {rows[0].goes}."
     found = list[str]()
     if offline:
-        found.append(f"{counted(len(offline), 'group')} would not be served")
+        found.append(f"{pluralize(len(offline), 'group')} would not be served")
     if moves := len(rows) - len(offline) - len(waiting):
-        found.append(f"{counted(moves, 'group')} {'is' if moves == 1 else 'are'} affected")
+        found.append(f"{pluralize(moves, 'group')} {'is' if moves == 1 else 'are'} affected")
     if waiting:
-        found.append(f"{counted(len(waiting), 'group')} cannot move")
+        found.append(f"{pluralize(len(waiting), 'group')} cannot move")
     return f"{'; '.join(found)}." if found else "No group moves, starts or stops."

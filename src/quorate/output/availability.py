@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.model.shown_text import counted, readable
+from quorate.model.shown_text import pluralize, readable
 from quorate.output.page import Page, Section, Table
 from quorate.output.times import HOUR_S
 from quorate.schema.availability import AvailabilityList, GroupAvailabilityView, InterruptionsView
@@ -44,5 +44,5 @@ def total(one: InterruptionsView) -> str:
     """Format the total downtime from one cause."""
     text = duration(one.total_s)
     if one.number > 1:
-        text += f" ({counted(one.number, 'time')}, at most {duration(one.longest_s)})"
+        text += f" ({pluralize(one.number, 'time')}, at most {duration(one.longest_s)})"
     return text if one.counts else f"{text}, not counted"

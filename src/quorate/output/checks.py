@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from typing import Final
 
-from quorate.model.amounts import amount_text
-from quorate.model.shown_text import counted
+from quorate.model.amounts import format_amount
+from quorate.model.shown_text import pluralize
 from quorate.output.page import Page, Section, Table
 from quorate.output.times import plain_time
 from quorate.schema.checks import CheckList, CheckView
@@ -21,7 +21,7 @@ def checks_table(found: CheckList) -> Table:
     for check in found.checks:
         for state, count in sorted(Counter(one.state for one in check.nodes).items()):
             same = [one for one in check.nodes if one.state == state]
-            nodes = ", ".join(one.node for one in same) if count <= MAX_NAMES else counted(count, "node")
+            nodes = ", ".join(one.node for one in same) if count <= MAX_NAMES else pluralize(count, "node")
             rows.append((check.name, state, nodes, same[0].problem or "-"))
     return Table(("check", "state", "nodes", "last error"), tuple(rows))
 
@@ -37,9 +37,12 @@ def check_page(found: CheckView) -> Page:
         ("check", found.name),
         *(("target", target) for target in found.targets),
         *((name, value) for name in ("user", "description") if (value := getattr(found, name))),
-        ("tried", f"every {amount_text(found.interval_ms, 'ms')}, for at most {amount_text(found.timeout_ms, 'ms')}"),
-        ("fails after", f"{counted(found.failures, 'failure')} in a row"),
-        ("passes again after", f"{amount_text(found.recovery_ms, 'ms')} without a failure"),
+        (
+            "tried",
+            f"every {format_amount(found.interval_ms, 'ms')}, for at most {format_amount(found.timeout_ms, 'ms')}",
+        ),
+        ("fails after", f"{pluralize(found.failures, 'failure')} in a row"),
+        ("passes again after", f"{format_amount(found.recovery_ms, 'ms')} without a failure"),
         ("needed by", ", ".join(found.groups) or "no group"),
     )
     rows = tuple((one.node, one.state, plain_time(one.since) or "-", one.problem or "-") for one in found.nodes)

@@ -9,7 +9,7 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from quorate.model.base import LocalValue, replace
-from quorate.model.shown_text import capitalized, listed
+from quorate.model.shown_text import capitalized, join_names
 from quorate.output.incidents import headline
 from quorate.output.times import Clock
 from quorate.schema.incidents import IncidentLine, IncidentList
@@ -166,13 +166,15 @@ def fatal_losses(forecast: Forecast) -> list[str]:
 def at_risk(forecast: Forecast) -> Indicator | None:
     """Return the indicator for the effect of the next node failure, or None if nothing is at risk."""
     if fatal := fatal_losses(forecast):
-        return Indicator("risk", f"The loss of {listed(fatal, 'or')} would stop the whole cluster", "/quorum")
+        return Indicator("risk", f"The loss of {join_names(fatal, 'or')} would stop the whole cluster", "/quorum")
     groups = stranded(forecast)
     if not groups:
         return None
     name, nodes = next(iter(groups.items()))
     if len(groups) == 1:
-        return Indicator("risk", f"has no failover target if {listed(nodes, 'or')} is lost", f"/groups/{name}", name)
+        return Indicator(
+            "risk", f"has no failover target if {join_names(nodes, 'or')} is lost", f"/groups/{name}", name
+        )
     return Indicator("risk", f"{len(groups)} groups have no failover target", "/groups?show=at-risk")
 
 

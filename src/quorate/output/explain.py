@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import replace
-from quorate.model.shown_text import listed, readable
+from quorate.model.shown_text import join_names, readable
 from quorate.output.copies import instances_section
 from quorate.output.page import Page, Section, Table
 from quorate.output.replicas import replicas_section
@@ -27,7 +27,7 @@ def group_page(found: GroupExplanation) -> Page:
     equal = [node.node for node in others if any(reason.code == "by_number" for reason in node.reason_data)]
     able = [node.why for node in others if node.rank and node.node not in equal]
     if equal and not found.headline.endswith(" equally good."):
-        able.insert(0, f"{listed(equal)} {'is' if len(equal) == 1 else 'are'} equally good")
+        able.insert(0, f"{join_names(equal)} {'is' if len(equal) == 1 else 'are'} equally good")
     if found.copies is not None:  # the instance table already shows these sentences
         told = "; ".join(one.detail for one in found.copies.nodes)
         why, waits = (

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.model.shown_text import counted, seconds
+from quorate.model.shown_text import pluralize, seconds
 from quorate.output.page import Page, Section, Table
 from quorate.schema.previews import Forecast, LossView, Preview, StepView, UnservedView
 
@@ -41,7 +41,7 @@ def _commits_wait(group: str) -> str:
 def _further_losses_text(count: int) -> str:
     if count < 1:
         return "no further voter could fail"
-    return f"{counted(count, 'more voter')} could fail"
+    return f"{pluralize(count, 'more voter')} could fail"
 
 
 def step_sentence(step: StepView) -> str:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.incident import PhaseDurations
-from quorate.model.shown_text import counted, readable
+from quorate.model.shown_text import pluralize, readable
 from quorate.output.page import Page, Section, Table, rest_of_list
 from quorate.output.times import plain_time
 from quorate.schema.incidents import IncidentLine, IncidentList, IncidentView
@@ -56,7 +56,7 @@ def incident_page(found: IncidentView) -> Page:
         for one in found.groups
     )
     reasons = tuple(f"group {one.group}: {one.why}" for one in found.groups if one.why)
-    more = (f"and {counted(found.more_groups, 'more group')}",) if found.more_groups else ()
+    more = (f"and {pluralize(found.more_groups, 'more group')}",) if found.more_groups else ()
     notes = tuple((f"{plain_time(note.at)} {note.author}", " ".join(note.text.split())) for note in found.notes)
     timeline_rows = tuple((f"{entry.at_ms} ms", entry.node or "-", entry.what) for entry in found.timeline)
     return Page(

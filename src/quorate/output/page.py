@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from quorate.model.base import LocalValue, field
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 
 
 class Table(LocalValue):
@@ -33,4 +33,4 @@ class Page(LocalValue):
 
 def rest_of_list(shown: int, total: int, noun: str) -> tuple[Section, ...]:
     """Return a sentence with the total length of a list, if only part of it is shown."""
-    return (Section(sentences=(f"{shown} of {counted(total, noun)} are shown",)),) if shown < total else ()
+    return (Section(sentences=(f"{shown} of {pluralize(total, noun)} are shown",)),) if shown < total else ()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC, datetime
 
 from quorate.model.resources.replication import BackupTimes
-from quorate.model.shown_text import listed, readable, time_span
+from quorate.model.shown_text import join_names, readable, time_span
 from quorate.output.page import Section, Table
 from quorate.schema.objects import GroupView, ReplicationView, ReplicaView
 
@@ -54,5 +54,5 @@ def lag_text(replica: ReplicaView) -> str:
 
 def notes_of(replica: ReplicaView) -> str:
     """Return the reason for a stall, the progress of a resync, and the settings that need a restart."""
-    pending = f"needs a restart for {listed(replica.pending)}" if replica.pending else ""
+    pending = f"needs a restart for {join_names(replica.pending)}" if replica.pending else ""
     return "; ".join(filter(None, (replica.detail, pending)))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.problems import Severity
-from quorate.model.shown_text import counted, listed, readable
+from quorate.model.shown_text import join_names, pluralize, readable
 from quorate.output.cluster_summary import LATE_S
 from quorate.schema.objects import ClusterStatus, HeartbeatIntervalsView, StoreView
 
@@ -17,15 +17,15 @@ def status_headline(status: ClusterStatus) -> str:
     """Return the cluster's state in one line. A node that cannot reach the store does not claim to know it."""
     errors = sum(one.severity is Severity.ERROR for one in status.problems)
     counts = (("error", errors), ("warning", len(status.problems) - errors))
-    problems = listed([counted(number, kind) for kind, number in counts if number] or ["no problems"])
+    problems = join_names([pluralize(number, kind) for kind, number in counts if number] or ["no problems"])
     if is_outdated(status):
         return f"Cluster {status.name} has {problems}, as far as {status.as_of.answered_by} knows."
     up = sum(one.state not in {"down", "joining", "in_quarantine"} and not one.proof for one in status.nodes)
     online = sum(one.state == "online" for one in status.groups)
-    groups = f"{online} of {counted(len(status.groups), 'group')} online" if status.groups else "no groups yet"
+    groups = f"{online} of {pluralize(len(status.groups), 'group')} online" if status.groups else "no groups yet"
     if stopped := sum(one.state == one.desired_state == "offline" for one in status.groups):
         groups += f", {stopped} stopped"
-    return f"Cluster {status.name} has {problems}: {up} of {counted(len(status.nodes), 'node')} up, {groups}."
+    return f"Cluster {status.name} has {problems}: {up} of {pluralize(len(status.nodes), 'node')} up, {groups}."
 
 
 def cluster_details(status: ClusterStatus, *, verbose: bool = False) -> tuple[tuple[str, str], ...]:
@@ -49,7 +49,7 @@ def cluster_details(status: ClusterStatus, *, verbose: bool = False) -> tuple[tu
 
 def _votes(store: StoreView) -> str:
     """Return how many voters are up, and how many may fail."""
-    up = f"{len(store.voters_up)} of {counted(len(store.voters), 'voter')} up"
+    up = f"{len(store.voters_up)} of {pluralize(len(store.voters), 'voter')} up"
     spare = len(store.voters_up) - store.majority
     if store.further_losses > max(spare, 0):
         return f"{up}; one may fail, because the light witness lets the other continue alone"

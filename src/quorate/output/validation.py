@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.problems import Problem, Severity
-from quorate.model.shown_text import counted, readable
+from quorate.model.shown_text import pluralize, readable
 from quorate.output.page import Page, Section, Table
 from quorate.schema.validation import ValidatedMachine, ValidationReport, ValidationStatus
 
@@ -32,7 +32,7 @@ def result_of(report: ValidationReport) -> str:
     """Return the result of the whole validation as a sentence."""
     severities = [problem.severity for problem in problems_of(report)]
     errors, warnings = severities.count(Severity.ERROR), severities.count(Severity.WARNING)
-    found = " and ".join(counted(count, noun) for count, noun in ((errors, "error"), (warnings, "warning")) if count)
+    found = " and ".join(pluralize(count, noun) for count, noun in ((errors, "error"), (warnings, "warning")) if count)
     return f"{'failed' if errors else 'passed'}{f', with {found}' if found else ''}"
 
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final, TypeVar
 
-from quorate.model.amounts import amount_text
+from quorate.model.amounts import format_amount
 from quorate.model.base import Value
 from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import LIGHT_KINDS
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.shown_text import counted, readable, seconds, times
+from quorate.model.shown_text import pluralize, readable, seconds, times
 from quorate.output.alerts import alert_test_page, alerts_page, receiver_page, receivers_page
 from quorate.output.copies import instances_section, place_of
 from quorate.output.explain import group_page, node_page, resource_page
@@ -205,7 +205,7 @@ def _type_checks(shown: TypeCheckResult) -> Page:
 
 
 def _amount(value: PropertyValue, unit: str) -> str:
-    return amount_text(value, unit) if unit and isinstance(value, int | float) else value_text(value)
+    return format_amount(value, unit) if unit and isinstance(value, int | float) else value_text(value)
 
 
 def _resource_type(shown: TypeView) -> Page:
@@ -290,7 +290,7 @@ def _groups(groups: tuple[GroupView, ...]) -> Table:
             group.desired_state,
             owner(group),
             *[", ".join(group.virtual_ips) or "-"] * has_addresses,
-            (differing(group) or counted(len(group.resources), "resource")) + restarts(group),
+            (differing(group) or pluralize(len(group.resources), "resource")) + restarts(group),
         )
         for group in groups
     )

@@ -18,7 +18,7 @@ from __future__ import annotations
 from collections.abc import AsyncIterator, Sequence
 from typing import Protocol
 
-from quorate.model.records import Committed, Guard, Snapshot, WatchBatch, Write
+from quorate.model.records import CommitResult, Guard, StoreSnapshot, WatchBatch, Write
 
 
 class StoreError(Exception):
@@ -56,14 +56,16 @@ class StoreAlarm(StoreError):
 class Store(Protocol):
     """Reads, changes and watches the cluster database."""
 
-    async def read(self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0) -> Snapshot:
+    async def read(
+        self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0
+    ) -> StoreSnapshot:
         """Read keys and whole prefixes in one linearizable read, all at the same revision.
 
         Raises StoreUnavailable (also after `timeout_s`, because a read changes nothing) or StoreAlarm.
         """
         ...
 
-    async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> Committed:
+    async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         """Atomically apply all writes if all guards hold, and otherwise none.
 
         Raises StoreUnavailable (certainly not executed), OutcomeUnknown (timeout or lost response after the request was

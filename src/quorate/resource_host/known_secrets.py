@@ -60,7 +60,7 @@ class SecretRegistry:
     def hide_all(self, text: str) -> str:
         """Return `text` with the secrets of all resources masked. Only root may see the result."""
         for mask in tuple(self._masks.values()):
-            text = mask.hide(text)
+            text = mask.mask(text)
         return text
 
     def hide_in_report(self, report: channel.Report) -> channel.Report:
@@ -86,7 +86,7 @@ class SecretRegistry:
 
     def mask_response(self, resource_id: str, response: channel.ControlAnswer) -> channel.ControlAnswer:
         """Return a resource's response with secrets masked in its problem, and in its body if that is a string."""
-        hide = self.mask_of(resource_id).hide
+        hide = self.mask_of(resource_id).mask
         body = hide(response.body) if isinstance(response.body, str) else response.body
         return replace(response, body=body, problem=self._shown(resource_id, response.problem))
 
@@ -97,7 +97,7 @@ class SecretRegistry:
         return replace(state, detail=hide(state.detail), locked=hide(state.locked), found=found, check=check)
 
     def _shown(self, resource_id: str, text: str, limit: int = DETAIL_LIMIT) -> str:
-        return self.mask_of(resource_id).hide_and_shorten(text, limit)
+        return self.mask_of(resource_id).mask_and_truncate(text, limit)
 
     def standard_error(self) -> io.TextIOWrapper:
         """Return a stderr stream that masks all secrets, for tracebacks and `print` calls in a type."""

@@ -101,7 +101,7 @@ async def _run_checks(request: PreflightRequest) -> PreflightResult:
 
 
 def _short(what: object) -> str:
-    return SecretMask().hide_and_shorten(readable(what), TEXT_LIMIT)  # a preflight check gets no secrets
+    return SecretMask().mask_and_truncate(readable(what), TEXT_LIMIT)  # a preflight check gets no secrets
 
 
 def _limited(check: NodeCheck) -> NodeCheck:

@@ -17,7 +17,7 @@ from typing import ClassVar, Final, Literal
 
 import msgspec
 
-from quorate.model.base import Damaged, decode, encode, replace
+from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.resources.job_runs import MAX_RUNS, JobRun, JobRuns, key_of
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.path_use import PathUse
@@ -241,7 +241,7 @@ class ScheduledJob(ResourceType):
                 continue
             try:
                 history = decode(stored, JobRuns, key) if stored is not None else None
-            except Damaged as problem:
+            except CorruptData as problem:
                 self.context.log(f"the record of the runs is damaged and begins anew: {problem}", level="warning")
                 history = None
             followed = JobRuns(since_s=_now_s(), schedule=settings.schedule, time_zone=settings.time_zone)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal
 
-from quorate.model.alerts import AlertSeverity, AlertWay
+from quorate.model.alerts import AlertMode, AlertSeverity
 from quorate.model.base import Value
 from quorate.schema.objects import AsOf
 
@@ -13,7 +13,7 @@ class NewAlertReceiver(Value, frozen=True, kw_only=True):
     """The request to create an alert receiver. The fields are those of the receiver."""
 
     name: str
-    way: AlertWay
+    way: AlertMode
     target: str = ""
     severity: AlertSeverity = "warning"
     kinds: tuple[str, ...] = ()
@@ -28,7 +28,7 @@ class NewAlertReceiver(Value, frozen=True, kw_only=True):
 class AlertReceiverChange(Value, frozen=True, kw_only=True):
     """The request to change a receiver. A null field stays unchanged. A null secret is removed."""
 
-    way: AlertWay | None = None
+    way: AlertMode | None = None
     target: str | None = None
     severity: AlertSeverity | None = None
     kinds: tuple[str, ...] | None = None
@@ -44,7 +44,7 @@ class AlertReceiverView(Value, frozen=True, kw_only=True):
     """The settings of a receiver. It contains the names of secrets, but not their values."""
 
     name: str
-    way: AlertWay
+    way: AlertMode
     target: str
     severity: AlertSeverity
     kinds: tuple[str, ...]

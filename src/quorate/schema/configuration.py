@@ -6,7 +6,7 @@ object.
 
 from __future__ import annotations
 
-from quorate.model.alerts import AlertSeverity, AlertWay
+from quorate.model.alerts import AlertMode, AlertSeverity
 from quorate.model.base import Value
 from quorate.model.fencing import FenceAction
 from quorate.model.history import ObjectChange
@@ -72,7 +72,7 @@ class FenceDeviceEntry(Value, frozen=True, kw_only=True):
 class AlertReceiverEntry(Value, frozen=True, kw_only=True):
     """An alert receiver in a configuration file."""
 
-    way: AlertWay
+    way: AlertMode
     target: str = ""
     severity: AlertSeverity = "warning"
     kinds: tuple[str, ...] = ()

@@ -7,7 +7,7 @@ import datetime as dt
 
 from starlette.responses import HTMLResponse, Response
 
-from quorate.model.shown_text import capitalized, listed, readable, seconds
+from quorate.model.shown_text import capitalized, join_names, readable, seconds
 from quorate.output.actions import acts_of
 from quorate.output.cluster_summary import MAX_DOTS, ClusterSummary, summarize
 from quorate.output.replicas import backups_text
@@ -31,7 +31,7 @@ class Screen:
     def __init__(self, daemon: DaemonClient, views: Views, now: ClusterNow, results: Results) -> None:
         self._daemon, self._views, self._now, self._results = daemon, views, now, results
         self._templates = create_environment()
-        self._templates.filters["listed"] = listed
+        self._templates.filters["listed"] = join_names
         self._templates.filters["capitalize_first"] = capitalized
         self._templates.filters["backups_text"] = backups_text
         self._templates.filters |= {"readable": readable, "seconds": seconds, "month": month_name}

@@ -16,7 +16,7 @@ import tarfile
 from typing import Final
 
 from quorate.model.backup.archive import BACKUP_FORMAT, Backup, BackupEntry, BackupManifest
-from quorate.model.base import Damaged, Value, decode, encode
+from quorate.model.base import CorruptData, Value, decode, encode
 
 MANIFEST: Final = "manifest.json"
 ENTRIES: Final = "entries.jsonl"
@@ -58,27 +58,27 @@ def write_archive(manifest: BackupManifest, lines: bytes) -> bytes:
 
 
 def read_archive(data: bytes, where: str) -> Backup:
-    """Parse and verify a backup archive. Raises Damaged at the first fault, naming the archive as `where`."""
+    """Parse and verify a backup archive. Raises CorruptData at the first fault, naming the archive as `where`."""
     files = _files(data, where)
     mark = files.get(COMPLETE)
     if mark is None:
-        raise Damaged(where, "its end mark is missing: it is incomplete, or not a backup")
+        raise CorruptData(where, "its end mark is missing: it is incomplete, or not a backup")
     described, lines = files.get(MANIFEST), files.get(ENTRIES)
     if described is None or lines is None:
-        raise Damaged(where, f"{MANIFEST if described is None else ENTRIES} is missing")
+        raise CorruptData(where, f"{MANIFEST if described is None else ENTRIES} is missing")
     if entries_digest(described).encode() != mark.strip():
-        raise Damaged(where, f"{MANIFEST} does not match the end mark")
+        raise CorruptData(where, f"{MANIFEST} does not match the end mark")
     form = decode(described, _Form, f"{where}: {MANIFEST}").format
     if form > BACKUP_FORMAT:
-        raise Damaged(where, f"it has format {form}, but this release reads only formats up to {BACKUP_FORMAT}")
+        raise CorruptData(where, f"it has format {form}, but this release reads only formats up to {BACKUP_FORMAT}")
     manifest = decode(described, BackupManifest, f"{where}: {MANIFEST}")
     if (len(lines), entries_digest(lines)) != (manifest.size_bytes, manifest.sha256):
-        raise Damaged(where, f"{ENTRIES} does not match the checksum in the manifest")
+        raise CorruptData(where, f"{ENTRIES} does not match the checksum in the manifest")
     found = lines.count(b"\n")
     if found != manifest.entries:
-        raise Damaged(where, f"it has {found} keys, but the manifest lists {manifest.entries}")
+        raise CorruptData(where, f"it has {found} keys, but the manifest lists {manifest.entries}")
     if found > MAX_ENTRIES:
-        raise Damaged(where, f"it has {found} keys, but this release reads at most {MAX_ENTRIES}")
+        raise CorruptData(where, f"it has {found} keys, but this release reads at most {MAX_ENTRIES}")
     entries = tuple(decode(line, BackupEntry, f"{where}: {ENTRIES}") for line in io.BytesIO(lines))
     return Backup(manifest=manifest, entries=entries)
 
@@ -95,13 +95,13 @@ def _files(data: bytes, where: str) -> dict[str, bytes]:
         try:
             member = tarfile.TarInfo.frombuf(header, "utf-8", "strict")
         except (tarfile.HeaderError, ValueError) as problem:
-            raise Damaged(where, f"it is not a complete tar archive: {problem}") from problem
+            raise CorruptData(where, f"it is not a complete tar archive: {problem}") from problem
         if member.name != name or member.type != tarfile.REGTYPE:
-            raise Damaged(where, f"{name} is not at its place in the archive: it is not a backup")
+            raise CorruptData(where, f"{name} is not at its place in the archive: it is not a backup")
         if not 0 <= member.size <= len(data) - start:
-            raise Damaged(where, f"{name} is larger than the archive: the archive is incomplete")
+            raise CorruptData(where, f"{name} is larger than the archive: the archive is incomplete")
         found[name] = data[start : start + member.size]
         at = start + -(-member.size // tarfile.BLOCKSIZE) * tarfile.BLOCKSIZE
     if data[at:].strip(b"\0"):
-        raise Damaged(where, f"there is more data after {COMPLETE}: it is not a backup")
+        raise CorruptData(where, f"there is more data after {COMPLETE}: it is not a backup")
     return found

@@ -12,7 +12,7 @@ from typing import Final
 
 from quorate.model.backup.checkpoint import FileTree
 from quorate.model.backup.compression import decompress
-from quorate.model.base import Damaged, decode, encode
+from quorate.model.base import CorruptData, decode, encode
 
 MAX_SIZE_BYTES: Final = 64 << 20
 MAX_OBJECTS: Final = 250_000
@@ -36,13 +36,13 @@ def pack_tree(tree: FileTree) -> bytes:
 
 
 def unpack_tree(data: bytes, where: str) -> FileTree:
-    """Parse and validate the output of `pack_tree`. Raises Damaged."""
+    """Parse and validate the output of `pack_tree`. Raises CorruptData."""
     plain = decompress(data, MAX_SIZE_BYTES, where)
     if _has_too_many(plain):
-        raise Damaged(where, "it has too many files")
+        raise CorruptData(where, "it has too many files")
     tree = decode(plain, FileTree, where)
     if fault := _fault_of(tree):
-        raise Damaged(where, fault)
+        raise CorruptData(where, fault)
     return tree
 
 

@@ -23,7 +23,7 @@ from quorate.model.resources.workload import (
     GroupStatus,
     ResourceStatus,
 )
-from quorate.model.shared_keys import KeyChange
+from quorate.model.shared_keys import KeyRotation
 from quorate.node.keys.certificate_signer import sign_for_cluster
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.cluster import GivenCertificate
@@ -153,7 +153,7 @@ async def test_certificate_is_renewed_for_a_new_address_before_its_end_and_after
     assert certificate.needs_new_certificate(world.view, current.record.expires_s - certificate.RENEW_BEFORE_S + 1)
     await run(world, replace_keys)
     assert not certificate.needs_new_certificate(world.view, now_s), "the shared keys are still being replaced"
-    await world.put((keys.KEY_CHANGE, KeyChange(number=2, step="done")))
+    await world.put((keys.KEY_CHANGE, KeyRotation(number=2, step="done")))
     assert certificate.needs_new_certificate(world.view, now_s)
     await made_certificate(world)
     await run(world, set_cluster(address="127.0.1.101"))
@@ -169,7 +169,7 @@ async def test_certificate_of_the_site_stays_and_its_problems_are_reported(world
     assert certificate.certificate_problems(world.view, world.wall_time_s()) == []
     evicted = await run(world, lambda v, c: evict_node(v, "node3", EvictRequest(), c))
     assert "site_certificate_known" in [problem.code for problem in evicted.warnings]
-    await world.put((keys.KEY_CHANGE, KeyChange(number=2, step="done")))
+    await world.put((keys.KEY_CHANGE, KeyRotation(number=2, step="done")))
     assert "site_certificate_known" in {problem.code for problem in cluster_status(world).problems}
     await run(world, certificate.reset_certificate)
     assert certificate.needs_new_certificate(world.view, world.wall_time_s())

@@ -25,7 +25,7 @@ from quorate.control.history.revert import revert_change
 from quorate.control.nodes import properties as node_properties
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.base import Damaged, replace
+from quorate.model.base import CorruptData, replace
 from quorate.model.history import MAX_PLAIN_BYTES, Edit, HistoryFloor, PastValues, pack, unpack
 from quorate.model.problems import Refused
 from quorate.model.topology import NetworkSpec
@@ -304,7 +304,7 @@ def test_history_compresses_many_values_and_leaves_out_too_many() -> None:
     noise = tuple(Edit(key=f"k{n}", after={"text": json.dumps([hash((n, m)) for m in range(60)])}) for n in range(900))
     assert pack(noise) == PastValues(left_out=900)
     bomb = PastValues(packed=zlib.compress(b" " * (MAX_PLAIN_BYTES + 1)))
-    with pytest.raises(Damaged, match="larger than"):
+    with pytest.raises(CorruptData, match="larger than"):
         unpack(bomb, "past/1")
 
 

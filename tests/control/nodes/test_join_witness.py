@@ -20,7 +20,7 @@ from quorate.model.membership import MemberRecord
 from quorate.model.problems import Refused
 from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
 from quorate.model.quorum.witness_host import WitnessRequest
-from quorate.model.shared_keys import KeyChange, KeyStatus
+from quorate.model.shared_keys import KeyRotation, KeyStatus
 from quorate.model.versions import RELEASE, Software
 from quorate.schema.quorum import QuorumRequest
 from quorate.schema.tokens import TokenRequest
@@ -88,7 +88,7 @@ async def test_previous_witness_host_gets_no_new_keys(world: NodeInMemory) -> No
     await enrol(world, request)
     assert await keys_for(world, "hash") == "third", "the keys that it joined with"
     named = QuorumSpec(model="node_and_disk_majority", kind="witness", path=WHERE, votes=1, member="a1")
-    await world.put((keys.KEY_CHANGE, KeyChange(number=2)), (keys.SPEC_QUORUM, named))
+    await world.put((keys.KEY_CHANGE, KeyRotation(number=2)), (keys.SPEC_QUORUM, named))
     assert await keys_for(world, "hash") == "third", "it votes"
     leaving = replace(named, model="node_majority")
     await world.put((keys.SPEC_QUORUM, leaving))

@@ -22,7 +22,7 @@ from quorate.model.base import replace
 from quorate.model.membership import JoinRequest, MemberRecord, NodeFailures
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused, error
-from quorate.model.records import Change, Position
+from quorate.model.records import Position, WatchEvent
 from quorate.schema.nodes import ResumeRequest
 
 WAIT_S = 60.0
@@ -71,9 +71,9 @@ async def test_status_names_a_damaged_record_until_the_record_can_be_read(tmp_pa
     async with faces_world(tmp_path) as world:
         whole, at = (await world.store.read(keys=[key])).get(key), world.view.position.revision
         assert whole is not None
-        world.view.apply(Position(1, at + 1), [Change(key, b"{", at + 1)])
+        world.view.apply(Position(1, at + 1), [WatchEvent(key, b"{", at + 1)])
         assert damaged(world) == [key]
-        world.view.apply(Position(1, at + 2), [Change(key, whole.value, at + 2)])
+        world.view.apply(Position(1, at + 2), [WatchEvent(key, whole.value, at + 2)])
         assert damaged(world) == []
 
 

@@ -19,7 +19,7 @@ from quorate.control.nodes import properties as node_properties
 from quorate.control.queries.objects import show_group, show_resource
 from quorate.model import keys
 from quorate.model.common_properties import CLASSES, GROUP, RESOURCE, find_common, values_of
-from quorate.model.common_properties.unsupported import reason_for
+from quorate.model.common_properties.unsupported import unsupported_reason
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyKind, PropertyValue
 from quorate.model.topology import NetworkSpec
@@ -129,7 +129,7 @@ def test_every_wsfc_property_exists_with_its_default_or_has_a_reason_why_not(kin
     for entry in REFERENCE[kind].split():
         name, _, default = entry.partition("=")
         found = find_common((*defined.settable, *defined.read_only), name)
-        assert (found is not None) != bool(reason_for(kind, name)), name
+        assert (found is not None) != bool(unsupported_reason(kind, name)), name
         if default:
             assert found is not None
             assert str(found.default) == default, name

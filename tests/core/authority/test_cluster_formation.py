@@ -14,7 +14,7 @@ from quorate.core.authority.timings import FAST
 from quorate.model import keys
 from quorate.model.base import decode, encode
 from quorate.model.membership import Attestation, CoordinatorRecord, MemberRecord, MemberState, SuspicionRecord
-from quorate.model.records import Absent, Committed, Position, Put, Unchanged
+from quorate.model.records import Absent, CommitResult, Position, Put, Unchanged
 
 BOOT = "boot"
 
@@ -68,7 +68,7 @@ class World:
         """Record the suspicion of that node, and report the answer."""
         suspicion = SuspicionRecord(id="1.b.f1", author=1, epoch=3)
         revision = self.member(node, up=True, suspicion=suspicion)
-        outcome = Responded(self.now, Committed(Position(1, revision), succeeded=True))
+        outcome = Responded(self.now, CommitResult(Position(1, revision), succeeded=True))
         self.formation.handle_outcome(purposes.SuspectBeforeForming(f"{node}.a"), outcome, self.now)
 
 

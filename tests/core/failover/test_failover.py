@@ -10,7 +10,7 @@ from quorate.core.failover.batch import decide_batch
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import JoinRequest
-from quorate.model.records import Change, Position
+from quorate.model.records import Position, WatchEvent
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import Move, Reason
 
@@ -40,7 +40,7 @@ def test_group_that_was_deleted_and_comes_back_gets_a_higher_number() -> None:
     cluster.group(online=False)
     previous = cluster.carry_out()
     cluster.revision += 1
-    cluster.view.apply(Position(1, cluster.revision), [Change(f"{keys.ASSIGNMENT}g", None, cluster.revision)])
+    cluster.view.apply(Position(1, cluster.revision), [WatchEvent(f"{keys.ASSIGNMENT}g", None, cluster.revision)])
     assert cluster.carry_out().number > previous.number
 
 

@@ -35,8 +35,8 @@ from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
-from quorate.model.records import Committed, Position
-from quorate.model.resources.replication import ALONE, DurabilityRecord, Lag, ReplicaDetails, Setting
+from quorate.model.records import CommitResult, Position
+from quorate.model.resources.replication import ALONE, CommitQuorum, DurabilityRecord, Lag, ReplicaDetails
 from quorate.model.resources.workload import GroupIntent, GroupSpec, Move, Reason, ResourceSpec, ResourceState
 from quorate.node.service.decisions.group_owner import GroupOwner
 from quorate.node.service.decisions.outputs import ReplicaOrder
@@ -80,7 +80,7 @@ class ReplicatedCluster(SmallCluster):
                 self._obey_order(node, wanted)
             elif isinstance(wanted, CommitRequest) and all(map(self.holds, wanted.guards)):
                 self.commit(wanted.guards, wanted.writes)
-                answered = Responded(self.now, Committed(Position(1, self.view.position.revision), succeeded=True))
+                answered = Responded(self.now, CommitResult(Position(1, self.view.position.revision), succeeded=True))
                 assert isinstance(wanted.purpose, purposes.ReportReplica)
                 group_owner.replicas.on_outcome(wanted.purpose.resource, wanted, answered)
         return busy
@@ -173,7 +173,7 @@ class ReplicatedCluster(SmallCluster):
         return self.view.assignments["g"].record.owner
 
     @property
-    def in_force(self) -> Setting | None:
+    def in_force(self) -> CommitQuorum | None:
         """The setting by which the primary works; None if no primary runs."""
         in_force = self.replicas[self.owner].in_force
         return in_force.setting if in_force is not None else None
@@ -199,7 +199,7 @@ class ReplicatedCluster(SmallCluster):
 
 
 def any_one_of(primary: int, *members: int) -> DurabilityRecord:
-    return DurabilityRecord(primary=primary, setting=Setting(members=members, copies=1) if members else ALONE)
+    return DurabilityRecord(primary=primary, setting=CommitQuorum(members=members, copies=1) if members else ALONE)
 
 
 def test_new_group_creates_data_once_and_copies_them_to_the_other_nodes() -> None:
@@ -326,7 +326,7 @@ def test_replicas_are_not_complete_while_changes_can_be_on_the_primary_alone() -
     cluster = ReplicatedCluster()
     cluster.run()
     ((resource, known),) = cluster.view.replication.items()
-    earlier = replace(known.record.durability[-1], setting=Setting())
+    earlier = replace(known.record.durability[-1], setting=CommitQuorum())
     record = replace(known.record, durability=(earlier, *known.record.durability))
     cluster.view.replication[resource] = Versioned(record, known.revision)
     assert roles(cluster)[1:] == ("primary", "catching_up", "catching_up")
@@ -485,7 +485,7 @@ def test_planned_move_waits_until_the_replica_has_caught_up() -> None:
     cluster = ReplicatedCluster()
     cluster.run()
     record, group = cluster.view.replication["r"].record, cluster.view.groups["g"].record
-    behind = replace(record.durability[-1], setting=Setting(members=(2,), copies=1))
+    behind = replace(record.durability[-1], setting=CommitQuorum(members=(2,), copies=1))
     cluster.put(keys.REPLICATION + "r", replace(record, durability=(behind,)))
     assert placement_violation(cluster.view, group, 2) is None
     assert placement_violation(cluster.view, group, 3) == Reason(code="replica_behind", node=3, subject="r")
@@ -500,7 +500,7 @@ def test_move_that_fails_goes_back_by_default(state: ResourceState, has_new_sett
     cluster.failing["r", 3] = state
     cluster.move(3)
     made = cluster.view.assignments["g"].record
-    assert (made.owner, made.cause, cluster.in_force) == (1, "returned", Setting(members=(2, 3), copies=1))
+    assert (made.owner, made.cause, cluster.in_force) == (1, "returned", CommitQuorum(members=(2, 3), copies=1))
 
 
 def test_move_goes_back_although_the_failed_primary_has_begun_a_new_generation() -> None:
@@ -542,14 +542,14 @@ def test_commits_wait_for_as_many_replicas_as_are_wanted_and_follow() -> None:
     assert roles(cluster)[0] == "each change is on node n1 and on n2 and n3 before it is acknowledged"
     cluster.down(3)
     cluster.run()
-    assert cluster.in_force == Setting(members=(2,), copies=1)
+    assert cluster.in_force == CommitQuorum(members=(2,), copies=1)
 
 
 def test_new_database_in_strict_mode_runs_but_acknowledges_nothing_until_a_replica_follows() -> None:
     cluster = ReplicatedCluster()
     cluster.change(required_standbys=1, possible_owners=(1,))
     cluster.run()
-    assert cluster.in_force == Setting(copies=1)
+    assert cluster.in_force == CommitQuorum(copies=1)
     assert "its commits wait: they need 1 replica" in cluster.explanation()
     cluster.change(possible_owners=())
     cluster.run()
@@ -565,7 +565,7 @@ def test_replica_that_was_away_while_commits_waited_takes_over_without_a_loss() 
     cluster.down(1)
     cluster.up(2)
     cluster.run()
-    assert (cluster.owner, cluster.in_force) == (2, Setting(copies=1))
+    assert (cluster.owner, cluster.in_force) == (2, CommitQuorum(copies=1))
 
 
 def test_primary_that_waits_goes_on_alone_when_the_strict_mode_is_switched_off() -> None:
@@ -593,7 +593,7 @@ def test_primary_in_strict_mode_that_no_replica_follows_starts_but_acknowledges_
     cluster.commit(request.guards, request.writes)
     promotion = replicas.promotion(spec, cluster.incarnation(1))
     assert promotion is not None
-    assert (promotion.setting, cluster.durability[-2]) == (Setting(copies=1), any_one_of(1))
+    assert (promotion.setting, cluster.durability[-2]) == (CommitQuorum(copies=1), any_one_of(1))
 
 
 def test_accepted_loss_does_not_end_the_strict_mode() -> None:
@@ -603,7 +603,7 @@ def test_accepted_loss_does_not_end_the_strict_mode() -> None:
     cluster.run()
     cluster.accept_loss()
     cluster.run()
-    assert (cluster.owner, cluster.in_force) == (2, Setting(copies=1))
+    assert (cluster.owner, cluster.in_force) == (2, CommitQuorum(copies=1))
 
 
 def test_asynchronous_replica_is_no_member_but_can_get_the_primary() -> None:
@@ -691,10 +691,10 @@ def test_replica_that_counts_again_reports_that_at_once() -> None:
     whole = cluster.replicas[2]
     cluster.now += REPORT_INTERVAL_S
     cluster.disconnect(2, position=(0,))
-    assert not cluster.view.replicas["r"][2].record.counts
+    assert not cluster.view.replicas["r"][2].record.has_reliable_position
     cluster.replicas[2] = whole
     cluster.run()
-    assert cluster.view.replicas["r"][2].record.counts
+    assert cluster.view.replicas["r"][2].record.has_reliable_position
 
 
 def test_forecast_says_that_commits_would_wait_after_a_failover() -> None:

@@ -18,7 +18,7 @@ from quorate.model.incident import Incident, incident_sort_key
 from quorate.model.lapses import LapsesStatus, Resumption
 from quorate.model.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.nodes import ClusterSpec, NodeSpec
-from quorate.model.records import Change, Position
+from quorate.model.records import Position, WatchEvent
 from quorate.model.resources.workload import GroupStatus, Move, Reason, ResourceSpec, ResourceStatus
 
 GIVES_UP = Reason(code="resource_failed_for_good", subject="r")
@@ -471,7 +471,7 @@ def test_incident_ends_if_its_group_is_taken_offline_or_deleted() -> None:
     seen.down(2, 1.0)
     seen.cluster.intent("g", persistent_state=False)
     gone = [keys.SPEC_GROUP + "g2", keys.ASSIGNMENT + "g2"]
-    seen.cluster.view.apply(Position(1, 999), [Change(key, None, 999) for key in gone])
+    seen.cluster.view.apply(Position(1, 999), [WatchEvent(key, None, 999) for key in gone])
     seen.see(2.0, [keys.INTENT_GROUP + "g", *gone])
     seen.see(2.5, [])
     assert [(group.outcome, group.why) for group in seen.one().groups] == [

@@ -9,7 +9,7 @@ from quorate.model import keys
 from quorate.model.availability import Interruption
 from quorate.model.maintenance import Maintenance
 from quorate.model.nodes import ClusterIntent
-from quorate.model.records import Change, Position
+from quorate.model.records import Position, WatchEvent
 
 EARLIER = Interruption(since_s=5.0, cause="node_failure")
 
@@ -61,7 +61,7 @@ def test_interruption_of_a_deleted_group_is_forgotten() -> None:
     cluster, recorder = watched()
     cluster.status(states="failed")
     recorder.update(cluster.view, [keys.status_group(1, "g")], 20.0)
-    cluster.view.apply(Position(1, 999), [Change(keys.SPEC_GROUP + "g", None, 999)])
+    cluster.view.apply(Position(1, 999), [WatchEvent(keys.SPEC_GROUP + "g", None, 999)])
     recorder.update(cluster.view, [keys.SPEC_GROUP + "g"], 30.0)
     assert (recorder.open, recorder.ended) == ({}, [])
 

@@ -26,9 +26,9 @@ from quorate.model.base import decode, encode
 from quorate.model.membership import JoinRequest
 from quorate.model.nodes import EvictedNode, Eviction, NodeIntent, NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
-from quorate.model.records import Change, Delete, Position, Put, Unchanged
+from quorate.model.records import Delete, Position, Put, Unchanged, WatchEvent
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
-from quorate.model.shared_keys import KeyChange
+from quorate.model.shared_keys import KeyRotation
 
 AT = "2027-01-15T08:00:00.000Z"
 
@@ -50,7 +50,8 @@ def apply(cluster: Cluster, made: EvictionCommit) -> None:
     """Carry out all writes at one revision, as the database does."""
     cluster.revision += 1
     changes = [
-        Change(write.key, write.value if isinstance(write, Put) else None, cluster.revision) for write in made.writes
+        WatchEvent(write.key, write.value if isinstance(write, Put) else None, cluster.revision)
+        for write in made.writes
     ]
     cluster.view.apply(Position(1, cluster.revision), changes)
 
@@ -101,7 +102,7 @@ def test_every_eviction_starts_a_replacement_of_the_shared_keys() -> None:
         assert isinstance(last, EvictionCommit)
         apply(cluster, last)
         assert cluster.view.key_change is not None
-        assert cluster.view.key_change.record == KeyChange(number=number)
+        assert cluster.view.key_change.record == KeyRotation(number=number)
 
 
 def test_last_step_of_an_eviction_is_guarded_by_the_records_it_depends_on() -> None:
@@ -280,8 +281,8 @@ def started(cluster: Cluster, node: int, heard: tuple[Heard, ...] = ()) -> tuple
 
 def test_evicted_node_ends_its_resources_and_neither_joins_nor_forms_a_cluster() -> None:
     cluster = Cluster()
-    change = Change(f"{keys.SPEC_NODE}3", None, cluster.revision + 1)
-    gone = Change(keys.member(3), None, cluster.revision + 1)
+    change = WatchEvent(f"{keys.SPEC_NODE}3", None, cluster.revision + 1)
+    gone = WatchEvent(keys.member(3), None, cluster.revision + 1)
     cluster.view.apply(Position(1, cluster.revision + 1), [change, gone])
     membership, report = started(cluster, 3)
     for now in (0.0, 1.0, 5.0, 60.0):

@@ -12,11 +12,11 @@ from quorate.core.replication.choice import (
 )
 from quorate.core.replication.durability import DurabilityPolicy
 from quorate.model.resources.replication import (
+    CommitQuorum,
     DurabilityRecord,
     Position,
     ReplicaStatus,
     ReplicationRecord,
-    Setting,
 )
 
 A, B, C = 1, 2, 3
@@ -27,7 +27,7 @@ def at(generation: int, order: int) -> Position:
 
 
 def any_one_of(primary: int, *members: int) -> DurabilityRecord:
-    return DurabilityRecord(primary=primary, setting=Setting(members=members, copies=1 if members else 0))
+    return DurabilityRecord(primary=primary, setting=CommitQuorum(members=members, copies=1 if members else 0))
 
 
 def record(*durability: DurabilityRecord) -> ReplicationRecord:

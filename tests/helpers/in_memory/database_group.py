@@ -11,11 +11,11 @@ from quorate.control.groups.group import start_group
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.replication import (
+    CommitQuorum,
     DurabilityRecord,
     ReplicaDetails,
     ReplicaStatus,
     ReplicationRecord,
-    Setting,
 )
 from quorate.model.resources.workload import ResourceSpec
 
@@ -43,7 +43,7 @@ class DatabaseGroup:
 
     async def relies_on(self, primary: int, *members: int) -> None:
         """Record that these replicas follow this primary, and that one of them has each change."""
-        durability = DurabilityRecord(primary=primary, setting=Setting(members=members, copies=len(members[:1])))
+        durability = DurabilityRecord(primary=primary, setting=CommitQuorum(members=members, copies=len(members[:1])))
         await self.world.put((keys.REPLICATION + self.spec.id, ReplicationRecord(data="d", durability=(durability,))))
         for node in (primary, *members):
             await self.reports(node, followers=members if node == primary else ())

@@ -20,7 +20,7 @@ from quorate.model import keys
 from quorate.model.base import Value, encode, replace
 from quorate.model.membership import MemberRecord
 from quorate.model.nodes import ClusterSpec, NodeIntent, NodeSpec
-from quorate.model.records import Change, Position, Put
+from quorate.model.records import Position, Put, WatchEvent
 from quorate.model.resources.workload import (
     Assignment,
     GroupStatus,
@@ -191,7 +191,7 @@ def run_until_settled(cluster: Cluster, chance: random.Random | None = None) -> 
             for write in request.writes:
                 assert isinstance(write, Put)
                 cluster.revision += 1
-                change = Change(write.key, write.value, cluster.revision)
+                change = WatchEvent(write.key, write.value, cluster.revision)
                 view.apply(Position(1, cluster.revision), [change])
             for one in decided:
                 known = before.get(one.assignment.group)
@@ -350,7 +350,7 @@ def bytes_of(writes: Iterable[tuple[str, Value | None]]) -> list[tuple[str, byte
 def write_all(cluster: Cluster, writes: Iterable[tuple[str, Value | None]]) -> None:
     """Write them in one transaction."""
     cluster.revision += 1
-    made = [Change(key, value, cluster.revision) for key, value in bytes_of(writes)]
+    made = [WatchEvent(key, value, cluster.revision) for key, value in bytes_of(writes)]
     cluster.view.apply(Position(1, cluster.revision), made)
 
 

@@ -13,7 +13,7 @@ from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.membership import MemberRecord
 from quorate.model.nodes import ClusterSpec, NodeSpec
-from quorate.model.records import Change, Position
+from quorate.model.records import Position, WatchEvent
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
@@ -52,7 +52,7 @@ class SmallNode:
 
     def know(self, key: str, value: Value) -> None:
         self._revision += 1
-        self.context.view.apply(Position(1, self._revision), [Change(key, encode(value), self._revision)])
+        self.context.view.apply(Position(1, self._revision), [WatchEvent(key, encode(value), self._revision)])
 
     async def follow(self) -> None:
         """Let the replica follow the database, until cancelled."""

@@ -11,7 +11,7 @@ from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.nodes import NodeIntent, NodeSpec
-from quorate.model.records import Change, Position
+from quorate.model.records import Position, WatchEvent
 from quorate.model.resources.workload import (
     Assignment,
     GroupIntent,
@@ -38,7 +38,7 @@ class Cluster:
     def put(self, key: str, value: Value) -> None:
         """Write one key."""
         self.revision += 1
-        change = Change(key, encode(value), self.revision)
+        change = WatchEvent(key, encode(value), self.revision)
         self.view.apply(Position(1, self.revision), [change])
 
     def member(self, node: int, *, up: bool = True, incarnation_id: str = "a") -> None:

@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 from quorate.model.common_properties import CLASSES
-from quorate.model.common_properties.unsupported import NOT_OFFERED
+from quorate.model.common_properties.unsupported import UNSUPPORTED
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, with_unit
 from quorate.model.resources.resource_type import NEVER_MS
 
@@ -54,7 +54,7 @@ def page() -> str:
     text += ["## Properties of WSFC that are not offered", ""]
     text += ["| Class | Properties | | Reason |", "|---|---|---|---|"]
     text += [
-        f"| {entry.kind} | {', '.join(entry.names.split())} | {entry.how} | {entry.reason} |" for entry in NOT_OFFERED
+        f"| {entry.kind} | {', '.join(entry.names.split())} | {entry.how} | {entry.reason} |" for entry in UNSUPPORTED
     ]
     return "\n".join(text) + "\n"
 

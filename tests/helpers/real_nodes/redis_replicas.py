@@ -40,7 +40,7 @@ def redis(node: int, directory: Path, **properties: PropertyValue) -> Redis:
         "settings": ["maxmemory=64mb"],
         **properties,
     }
-    context = MemoryContext(complete_properties(MANIFEST, given, sealed=SECRETS), World(), SECRETS)
+    context = MemoryContext(complete_properties(MANIFEST, given, encrypted=SECRETS), World(), SECRETS)
     context.resource_id, context.node = f"test-{os.getpid()}-{node}", f"n{node}"
     made = Redis(context)
     give_keys(made, KEY)

@@ -16,7 +16,7 @@ import click
 
 from quorate.cli.session import refuse_options
 from quorate.cli.terminal import say, say_json, say_progress
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 from simulator.broken_rules.rules import BrokenRule
 from simulator.random_cluster import draw, draw_with_few_voters, draw_with_silences, draw_with_storage
 from simulator.recovery.episodes import run_episodes
@@ -179,7 +179,7 @@ def _print(
         say_json({"seeds": seeds, "failed": failed, "branch_uses": branch_uses, "virtual_s": virtual_s})
         return
     say(
-        f"{counted(seeds, 'seed')}, {len(failures)} failed;"
+        f"{pluralize(seeds, 'seed')}, {len(failures)} failed;"
         f" {virtual_s / max(real_s, 1e-9):.0f} simulated seconds per second"
     )
     for branch, count in branch_uses.items():

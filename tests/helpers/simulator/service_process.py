@@ -24,7 +24,7 @@ from quorate.core.authority.step_context import (
 from quorate.core.authority.timings import PROFILES, LeaseTimes
 from quorate.core.network.paths import PathState
 from quorate.model.base import replace
-from quorate.model.records import Committed, Snapshot
+from quorate.model.records import CommitResult, StoreSnapshot
 from quorate.model.resources.workload import ResourceState
 from quorate.node.service.decisions.loop import QUIET_STEP_S, DaemonDecisions
 from quorate.node.service.decisions.outputs import (
@@ -311,7 +311,7 @@ class SimService:
                 self.loop.outcome(number, outcome, machine.clock())
                 self.step()
 
-        def made(result: Snapshot | Committed | None, *, sure: bool) -> None:
+        def made(result: StoreSnapshot | CommitResult | None, *, sure: bool) -> None:
             outcome: Outcome
             if result is not None:
                 outcome = Responded(sent, result)
@@ -325,24 +325,24 @@ class SimService:
         else:
             self._store.read(machine.number, request.keys, made)
 
-    def _count_older(self, result: Snapshot | Committed) -> None:
+    def _count_older(self, result: StoreSnapshot | CommitResult) -> None:
         """Count that rule 9 was needed, if an answer of the database is older than what the service already knows."""
         if self.loop is None:
             return
         authority = self.loop.view.authority
-        items = result.items if isinstance(result, Snapshot) else result.current
+        items = result.items if isinstance(result, StoreSnapshot) else result.current
         if any(item.mod_revision < authority._revisions.get(item.key, 0) for item in items):
             self._timeline.counts[(9, "older answer not adopted")] += 1
 
     def _read_all(self) -> None:
         machine, generation = self._machine, self.generation
 
-        def made(result: Snapshot | Committed | None, *, sure: bool) -> None:
+        def made(result: StoreSnapshot | CommitResult | None, *, sure: bool) -> None:
             del sure
             self._troubles.interrupt(machine.number)
             if self.loop is None or self.generation != generation:
                 return
-            if not isinstance(result, Snapshot):
+            if not isinstance(result, StoreSnapshot):
                 machine.after(READ_PAUSE_S, lambda: self._read_all() if self.generation == generation else None)
                 return
             self.loop.read_all(result.position, result.items)

@@ -14,7 +14,7 @@ from twins.store_engine import MemoryEngine
 from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.membership import MemberRecord
-from quorate.model.records import Committed, Guard, Put, Snapshot, Write
+from quorate.model.records import CommitResult, Guard, Put, StoreSnapshot, Write
 from quorate.model.resources.workload import GroupIntent
 from quorate.node.store_client import MAX_READ_ATTEMPTS, RESEND_AFTER
 from simulator.checkers import Checker
@@ -38,7 +38,7 @@ class Made(Protocol):
     If the result is None and `sure` is True, the database has certainly not executed the request.
     """
 
-    def __call__(self, result: Snapshot | Committed | None, *, sure: bool) -> None:
+    def __call__(self, result: StoreSnapshot | CommitResult | None, *, sure: bool) -> None:
         """Take the result of a database request; None if the request failed."""
         ...
 
@@ -183,7 +183,7 @@ class SimStore:
         self._troubles.interrupt(node, delay)
         self._later(node, delay, lambda: made(None, sure=sure))
 
-    def _answer(self, node: int, result: Snapshot | Committed, made: Made, timeout_s: float) -> None:
+    def _answer(self, node: int, result: StoreSnapshot | CommitResult, made: Made, timeout_s: float) -> None:
         if self._timeline.chance.random() < self._chaos().answer_lost:
             self._timeline.counts[(8, "answer lost")] += 1
             self._fail(node, timeout_s, made)
@@ -208,7 +208,7 @@ class SimStore:
 
     # ---------------------------------------------------------------- execution
 
-    def execute(self, guards: Sequence[Guard], writes: Sequence[Write]) -> Committed:
+    def execute(self, guards: Sequence[Guard], writes: Sequence[Write]) -> CommitResult:
         """Execute a transaction now, check its effect on nodes and groups, and let the services' watches deliver it."""
         touched = [write.key for write in writes if write.key.startswith(keys.MEMBER)]
         before = {

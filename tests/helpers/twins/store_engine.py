@@ -19,16 +19,16 @@ from collections.abc import Sequence
 
 from quorate.model.records import (
     Absent,
-    Change,
-    Committed,
+    CommitResult,
     Equals,
     Guard,
     KeyValue,
     Position,
     Put,
-    Snapshot,
+    StoreSnapshot,
     Unchanged,
     WatchBatch,
+    WatchEvent,
     Write,
 )
 from quorate.ports.store import Compacted, StoreRefused
@@ -61,25 +61,25 @@ class MemoryEngine:
         """The position of the newest revision in the history."""
         return Position(self.generation, self.revision)
 
-    def read(self, keys: Sequence[str] = (), prefixes: Sequence[str] = ()) -> Snapshot:
+    def read(self, keys: Sequence[str] = (), prefixes: Sequence[str] = ()) -> StoreSnapshot:
         """Return all requested items that exist, each once, sorted by key. The prefix "" means all keys."""
         wanted = {key for key in keys if key in self._items}
         for prefix in prefixes:
             wanted.update(self._keys_under(prefix))
-        return Snapshot(self.position, tuple(self._items[key] for key in sorted(wanted)))
+        return StoreSnapshot(self.position, tuple(self._items[key] for key in sorted(wanted)))
 
-    def commit(self, guards: Sequence[Guard], writes: Sequence[Write]) -> Committed:
+    def commit(self, guards: Sequence[Guard], writes: Sequence[Write]) -> CommitResult:
         """Execute all writes if all guards are met. Raises StoreRefused if etcd would never accept the request."""
         self._check_form(guards, writes)
         if not all(self._holds(guard) for guard in guards):
             guarded = self.read(keys=[guard.key for guard in guards])
-            return Committed(self.position, succeeded=False, current=guarded.items)
+            return CommitResult(self.position, succeeded=False, current=guarded.items)
         revision = self.revision + 1
         changes = tuple(change for write in writes if (change := self._apply(write, revision)) is not None)
         if changes:
             self.revision = revision
             self._history.append(WatchBatch(self.position, changes))
-        return Committed(self.position, succeeded=True)
+        return CommitResult(self.position, succeeded=True)
 
     def changes_after(self, revision: int, prefix: str = "") -> tuple[WatchBatch, ...]:
         """Return the changes that a watch at `revision` has not seen yet: one batch per revision that changed `prefix`.
@@ -128,19 +128,19 @@ class MemoryEngine:
             case Equals(value=value):
                 return item is not None and item.value == value
 
-    def _apply(self, write: Write, revision: int) -> Change | None:
+    def _apply(self, write: Write, revision: int) -> WatchEvent | None:
         old = self._items.get(write.key)
         if isinstance(write, Put):
             created = revision if old is None else old.create_revision
             self._items[write.key] = KeyValue(write.key, write.value, created, revision)
             if old is None:
                 insort(self._keys, write.key)
-            return Change(write.key, write.value, revision, created)
+            return WatchEvent(write.key, write.value, revision, created)
         if old is None:
             return None
         del self._items[write.key]
         del self._keys[bisect_left(self._keys, write.key)]
-        return Change(write.key, None, revision)
+        return WatchEvent(write.key, None, revision)
 
     def _check_form(self, guards: Sequence[Guard], writes: Sequence[Write]) -> None:
         if max(len(guards), len(writes)) > MAX_TXN_OPS:

@@ -15,7 +15,7 @@ from collections.abc import AsyncGenerator, Callable, Sequence
 from enum import Enum
 
 from quorate.model.base import LocalValue
-from quorate.model.records import Committed, Guard, Position, Put, Snapshot, WatchBatch, Write
+from quorate.model.records import CommitResult, Guard, Position, Put, StoreSnapshot, WatchBatch, Write
 from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreError, StoreUnavailable
 from twins.store_engine import MemoryEngine
 
@@ -85,12 +85,12 @@ class MemoryStore:
         """Number of commits that wait for `flush_late`."""
         return len(self._late)
 
-    def flush_late(self) -> tuple[Committed | StoreError, ...]:
+    def flush_late(self) -> tuple[CommitResult | StoreError, ...]:
         """Execute the late commits now, in the order of the calls.
 
         Only the caller of `flush_late` gets the answers to these commits.
         """
-        answers: list[Committed | StoreError] = []
+        answers: list[CommitResult | StoreError] = []
         while self._late:
             call = self._late.popleft()
             try:
@@ -114,7 +114,7 @@ class MemoryStore:
         for client in self._clients:
             client.wake()
 
-    def execute(self, call: Call) -> Committed:
+    def execute(self, call: Call) -> CommitResult:
         """Execute one commit now. Raise StoreAlarm if the present alarm forbids the commit."""
         if self.alarm == "CORRUPT" or (self.alarm is not None and any(isinstance(w, Put) for w in call.writes)):
             raise StoreAlarm(self.alarm)
@@ -170,7 +170,9 @@ class MemoryClient:
         for waker in self._wakers:
             waker.set()
 
-    async def read(self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0) -> Snapshot:
+    async def read(
+        self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0
+    ) -> StoreSnapshot:
         """See `Store.read`."""
         fault = await self._next_fault(Call(self.name, is_commit=False))
         if fault not in {None, Fault.LATE_ANSWER}:
@@ -183,7 +185,7 @@ class MemoryClient:
         await asyncio.sleep(0)  # other tasks may run between execution and answer, as with a real database
         return snapshot
 
-    async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> Committed:
+    async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         """See `Store.commit`."""
         call = Call(self.name, is_commit=True, guards=tuple(guards), writes=tuple(writes))
         fault = await self._next_fault(call)

@@ -20,7 +20,7 @@ from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.membership import CoordinatorRecord
 from quorate.model.nodes import NodeSpec
-from quorate.model.records import Change, Position, Put, Unchanged
+from quorate.model.records import Position, Put, Unchanged, WatchEvent
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember
 from quorate.node.etcd.voters import VoterTask
@@ -55,7 +55,7 @@ class Cluster(GivenContext):
 
     async def put(self, key: str, value: bytes) -> int:
         revision = (await self.store.commit([], [Put(key, value)])).position.revision
-        self.view.apply(Position(1, revision), [Change(key, value, revision)])
+        self.view.apply(Position(1, revision), [WatchEvent(key, value, revision)])
         return revision
 
     async def record(self) -> NodeSpec:

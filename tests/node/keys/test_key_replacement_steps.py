@@ -19,7 +19,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord
 from quorate.model.nodes import EvictedNode, NodeSpec
-from quorate.model.shared_keys import KeyChange, KeyStatus, certificates
+from quorate.model.shared_keys import KeyRotation, KeyStatus, split_pem_bundle
 from quorate.node.keys import key_files
 from quorate.node.keys.certificate_renewal import CA_WARN_DAYS, CertificateRenewalTask
 from quorate.node.keys.key_replacement import FETCH_ANYWAY_EVERY, KeyReplacementTask
@@ -108,7 +108,7 @@ def remedies(nodes: Nodes) -> list[str]:
 
 async def test_all_nodes_have_the_same_new_keys_after_a_replacement(nodes: Nodes) -> None:
     before = key_files.read_keys(nodes.directories[1])
-    await nodes.world.put((keys.KEY_CHANGE, KeyChange(number=2)))
+    await nodes.world.put((keys.KEY_CHANGE, KeyRotation(number=2)))
     assert remedies(nodes) == ["wait; if the step does not end, see the log of the daemon on the named node"]
     await nodes.run()
     assert remedies(nodes) == []
@@ -122,7 +122,7 @@ async def test_all_nodes_have_the_same_new_keys_after_a_replacement(nodes: Nodes
 async def test_a_node_that_was_off_gets_the_present_keys_from_the_others(nodes: Nodes) -> None:
     nodes.off = {3}
     await nodes.world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
-    await nodes.world.put((keys.KEY_CHANGE, KeyChange(number=2)))
+    await nodes.world.put((keys.KEY_CHANGE, KeyRotation(number=2)))
     await nodes.run()
     assert nodes.key_progress(3) == FIRST
     nodes.off = set()
@@ -134,7 +134,7 @@ async def test_a_node_that_was_off_gets_the_present_keys_from_the_others(nodes: 
 async def test_a_copy_of_a_machine_does_not_take_the_turn_of_the_original(nodes: Nodes) -> None:
     """The others would go on without the original, which would have none of the new keys."""
     nodes.contexts[2].is_listed_as_up = False
-    await nodes.world.put((keys.KEY_CHANGE, KeyChange(number=2)))
+    await nodes.world.put((keys.KEY_CHANGE, KeyRotation(number=2)))
     with pytest.raises(AssertionError, match="did not end"):
         await nodes.run()
     assert nodes.key_progress(2) == FIRST
@@ -170,7 +170,7 @@ async def test_node_follows_newer_keys_of_most_other_nodes_although_a_database_a
     """An evicted machine can start a cluster of its own with its old data. A node that was off could follow it."""
     nodes.off = {3}
     await nodes.world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
-    await nodes.world.put((keys.KEY_CHANGE, KeyChange(number=2)))
+    await nodes.world.put((keys.KEY_CHANGE, KeyRotation(number=2)))
     await nodes.run()
     for node in (1, 2):  # the evicted machine lists the others as down
         await nodes.world.put((keys.member(node), MemberRecord(node=node, state="down", incarnation=f"{node}.a")))
@@ -202,7 +202,7 @@ async def test_node_ignores_keys_whose_private_part_is_missing(nodes: Nodes) -> 
     """The certificates of the authorities are not secret, so an evicted machine can send them with other keys."""
     nodes.off = {3}
     await nodes.world.put((keys.member(3), MemberRecord(node=3, state="down", incarnation="3.a")))
-    await nodes.world.put((keys.KEY_CHANGE, KeyChange(number=2)))
+    await nodes.world.put((keys.KEY_CHANGE, KeyRotation(number=2)))
     await nodes.run()
     honest = key_files.read_keys(nodes.directories[1])
     old = key_files.read_keys(nodes.directories[3])
@@ -218,7 +218,7 @@ async def test_node_ignores_keys_whose_private_part_is_missing(nodes: Nodes) -> 
 
 async def test_replacement_that_only_the_database_calls_complete_begins_again(nodes: Nodes) -> None:
     """An evicted machine can write to the database until all nodes refuse its keys."""
-    await nodes.world.put((keys.KEY_CHANGE, KeyChange(number=2, step="done")))
+    await nodes.world.put((keys.KEY_CHANGE, KeyRotation(number=2, step="done")))
     await nodes.parts[1].check(silent=False)
     await nodes.world.put((keys.HISTORY_FLOOR, FIRST))
     await nodes.run()
@@ -259,13 +259,13 @@ async def test_both_authorities_are_replaced_even_if_every_service_crashes_after
         for files in ((key_names.NODE_CA, key_names.NODE_CA_KEY), (key_names.USER_CA, key_names.USER_CA_KEY))
     ]
     nodes.crashes = set()
-    await nodes.world.put((keys.KEY_CHANGE, KeyChange(number=2)))
+    await nodes.world.put((keys.KEY_CHANGE, KeyRotation(number=2)))
     await nodes.run()
     assert nodes.crashes == {
         (node, KeyStatus(number=2, step=step)) for node in nodes.directories for step in ("accept", "send", "refuse")
     }
     for directory in nodes.directories.values():
-        (accepted,) = certificates((directory / key_names.NODE_CA).read_text())
+        (accepted,) = split_pem_bundle((directory / key_names.NODE_CA).read_text())
         users = pki.load_ca(directory, key_names.USER_CA, key_names.USER_CA_KEY)
         assert not {accepted, users.certificate.decode()} & {one.certificate.decode() for one in stolen}
         assert users == pki.load_ca(nodes.directories[1], key_names.USER_CA, key_names.USER_CA_KEY)

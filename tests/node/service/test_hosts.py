@@ -25,7 +25,7 @@ from quorate.model.backup.checkpoint import Checkpoint
 from quorate.model.base import Value, decode, encode, replace
 from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.nodes import NodeSpec
-from quorate.model.records import Change, KeyValue, Position, Put
+from quorate.model.records import KeyValue, Position, Put, WatchEvent
 from quorate.model.resources.workload import (
     Assignment,
     GroupIntent,
@@ -272,7 +272,9 @@ async def test_hosts_learn_of_changed_and_deleted_resources_and_renamed_groups(t
 
         async def hears(revision: int, *changes: tuple[str, Value | None]) -> list[channel.Command]:
             before = len(node.heard)
-            written = [Change(key, encode(value) if value is not None else None, revision) for key, value in changes]
+            written = [
+                WatchEvent(key, encode(value) if value is not None else None, revision) for key, value in changes
+            ]
             node.loop.watched(Position(1, revision), written)
             node.fleet.notices.changed(key for key, _ in changes)
             async with asyncio.timeout(60), node.news:
@@ -308,13 +310,15 @@ async def test_other_nodes_delete_a_resource_only_if_it_requires_all_nodes(
     async with restarted(tmp_path, {"other": "offline"}, ELSEWHERE) as node:
         node.read_store()
         made = [
-            Change(f"{keys.SPEC_RESOURCE}other", encode(ResourceSpec(id="other", name="o", type="t", group="h")), 40),
-            Change(f"{keys.SPEC_RESOURCE}all", encode(everywhere), 40),
+            WatchEvent(
+                f"{keys.SPEC_RESOURCE}other", encode(ResourceSpec(id="other", name="o", type="t", group="h")), 40
+            ),
+            WatchEvent(f"{keys.SPEC_RESOURCE}all", encode(everywhere), 40),
         ]
         node.loop.watched(Position(1, 40), made)
         node.fleet.notices.changed(None)
         await node.until_adopted()
-        node.loop.watched(Position(1, 41), [Change(change.key, None, 41) for change in made])
+        node.loop.watched(Position(1, 41), [WatchEvent(change.key, None, 41) for change in made])
         node.fleet.notices.changed(change.key for change in made)
         await until(lambda: len([told for told in node.heard if isinstance(told, channel.Close)]) == 2)
         assert [(told.resource_id, told.deleted) for told in node.heard if isinstance(told, channel.Close)] == [
@@ -353,7 +357,7 @@ async def test_running_resource_gets_a_host_of_its_own_when_it_comes_online_the_
         last.callback((await asyncio.start_unix_server(node.accept_own, tmp_path / "own-server.sock")).close)
 
         def write(revision: int, key: str, value: Value) -> None:
-            node.loop.watched(Position(1, revision), [Change(key, encode(value), revision)])
+            node.loop.watched(Position(1, revision), [WatchEvent(key, encode(value), revision)])
             node.fleet.notices.changed([key])
             node.step()
 
@@ -441,7 +445,7 @@ async def test_delayed_start_is_sent_only_while_lease_and_assignment_are_valid(t
         assert not loop.is_command_valid(command, 9.0), "the lease has expired"
         assert not loop.is_command_valid(BringOnline(command.spec, command.token - 1), 1.0), "another assignment"
         for other in (ELSEWHERE, STOPS):
-            loop.view.apply(Position(1, 90), [Change(f"{keys.ASSIGNMENT}g", encode(other), 90 + other.number)])
+            loop.view.apply(Position(1, 90), [WatchEvent(f"{keys.ASSIGNMENT}g", encode(other), 90 + other.number)])
             assert not loop.is_command_valid(command, 1.0)
         run_loop = RunLoop(GivenContext(loop.view, node=2), loop, DecisionLog(loop.view))
         run_loop.command_not_sent(command.spec, "no such file")
@@ -469,7 +473,7 @@ async def test_standby_in_a_host_of_version_1_0_gets_no_second_instance(tmp_path
         node.own = BOTH | {"d": "offline"}
         node.fleet.running({"host-own-former-1": 7})
         node.read_store()
-        node.loop.watched(Position(1, 40), [Change(f"{keys.SPEC_RESOURCE}d", encode(disk), 40)])
+        node.loop.watched(Position(1, 40), [WatchEvent(f"{keys.SPEC_RESOURCE}d", encode(disk), 40)])
         await node.until_adopted()
         for step in (Open(), Seal(number=1)):
             node.fleet.tell_replica(ReplicaOrder(disk, step))

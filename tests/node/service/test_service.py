@@ -14,7 +14,7 @@ from quorate.files.growing_logs import MAX_LOG_BYTES
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.problems import warning
-from quorate.model.records import Change, Position, WatchBatch
+from quorate.model.records import Position, WatchBatch, WatchEvent
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_renewal import CA_WARN_DAYS
 from quorate.node.log import log
@@ -64,7 +64,7 @@ async def test_status_shows_problems_with_the_certificates_of_authorities_and_wi
     service = create_service(tmp_path)
     await service._background.certificate.check()
     service._quorum.witness.problem = warning("witness_certificate_expires", where="quorum", at="2047-01-01")
-    formed = Change(keys.SPEC_CLUSTER, encode(service.context.saved_cluster.cluster), 2)
+    formed = WatchEvent(keys.SPEC_CLUSTER, encode(service.context.saved_cluster.cluster), 2)
     service.context.view.apply(Position(1, 2), [formed])
     shown = {problem.code for problem in cluster_status(service._api._api).problems}
     assert {"authorities_expire", "witness_certificate_expires"} <= shown
@@ -78,11 +78,11 @@ async def test_running_service_uses_a_changed_log_level_of_the_cluster(
 ) -> None:
     service, written = create_service(tmp_path), list[bool]()
     context, (react, _) = service.context, service._watcher._listeners
-    nodes = [Change(f"{keys.SPEC_NODE}{node.node}", encode(node), 1) for node in context.saved_cluster.nodes]
+    nodes = [WatchEvent(f"{keys.SPEC_NODE}{node.node}", encode(node), 1) for node in context.saved_cluster.nodes]
     async with asyncio.timeout(TIMEOUT_S), asyncio.TaskGroup() as tasks:
         service._run_loop.start(tasks, service._hosts, service._background.checkpoints)
         for revision, level in enumerate((4, context.saved_cluster.cluster.log_level), 2):
-            change = Change(
+            change = WatchEvent(
                 keys.SPEC_CLUSTER, encode(replace(context.saved_cluster.cluster, log_level=level)), revision
             )
             batch = WatchBatch(Position(1, revision), (*nodes, change))

@@ -30,7 +30,7 @@ from quorate.model.base import replace
 from quorate.model.enrolment import TokenRecord
 from quorate.model.membership import CoordinatorRecord
 from quorate.model.problems import Refused
-from quorate.model.records import Committed, Guard, Snapshot, Write
+from quorate.model.records import CommitResult, Guard, StoreSnapshot, Write
 from quorate.node.config.paths import FilePaths
 from quorate.node.tasks.backups import BackupTask
 from quorate.node.tasks.local_copy import StoreSnapshotTask
@@ -98,12 +98,14 @@ async def test_only_the_present_coordinator_removes_old_history(world: NodeInMem
 
         async def read(
             self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1
-        ) -> Snapshot:
+        ) -> StoreSnapshot:
             found = await world.store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s)
             await world.put(("coordinator", CoordinatorRecord(node=2, epoch=2)))
             return found
 
-        async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1) -> Committed:
+        async def commit(
+            self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1
+        ) -> CommitResult:
             return await world.store.commit(guards, writes, timeout_s=timeout_s)
 
     context = context_of(world)
@@ -228,7 +230,7 @@ def test_old_backups_are_removed_only_if_the_schedule_of_this_cluster_made_them(
 
 
 def copies(world: NodeInMemory, tmp_path: Path) -> StoreSnapshotTask:
-    async def packed(snapshot: Snapshot) -> BackupArchive:
+    async def packed(snapshot: StoreSnapshot) -> BackupArchive:
         return build_archive(snapshot, cluster_spec(), "node1", world.wall_time(), "", "copy")
 
     context = GivenContext(world.view, world.store, root=tmp_path / "node1", cluster_id=cluster_spec().id)

@@ -24,7 +24,7 @@ from quorate.model.base import Value, encode, replace
 from quorate.model.fencing import FenceDevice, FenceHistory
 from quorate.model.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
 from quorate.model.nodes import NodeSpec
-from quorate.model.records import Change, Put
+from quorate.model.records import Put, WatchEvent
 from quorate.model.secret import fence_binding
 from quorate.node.tasks.fencing import SELF_FENCE_GRACE_S, FencingTask
 from quorate.ports.fencing import AgentResult
@@ -70,7 +70,9 @@ class World:
     async def look(self) -> None:
         """Bring the replica up to date."""
         snapshot = await self.store.client("watch").read(prefixes=[""])
-        self.view.apply(snapshot.position, [Change(item.key, item.value, item.mod_revision) for item in snapshot.items])
+        self.view.apply(
+            snapshot.position, [WatchEvent(item.key, item.value, item.mod_revision) for item in snapshot.items]
+        )
 
     def keeper(
         self, stepped: Callable[[], Awaitable[None]] | None = None, client: MemoryClient | None = None

@@ -13,8 +13,8 @@ from typing import Final
 import msgspec
 
 from quorate.adapters.etcd.messages import Member
-from quorate.model.base import DECODING_ERRORS, Damaged, LocalValue, decode, replace
-from quorate.model.etcd_versions import dotted, numbers
+from quorate.model.base import DECODING_ERRORS, CorruptData, LocalValue, decode, replace
+from quorate.model.etcd_versions import format_version, numbers
 from quorate.model.quorum.witness_host import WitnessStatus
 
 TIMEOUT_S: Final = 1.0
@@ -105,7 +105,7 @@ def parse_peer_response(body: bytes) -> PeerResponse:
     """Parse a `/version` response: a `WitnessStatus` is from a witness host, anything else from a member."""
     try:
         status = decode(body, WitnessStatus)
-    except Damaged:
+    except CorruptData:
         return PeerResponse(runs=True, etcd=parse_versions(body)[0])
     return PeerResponse(runs=False, witness_message=status.witness, members=status.members)
 
@@ -116,7 +116,7 @@ def parse_versions(body: bytes) -> tuple[str, str]:
         found = msgspec.json.decode(body, type=_Versions)
     except DECODING_ERRORS:
         return "", ""
-    return dotted(numbers(found.etcdserver)), dotted(numbers(found.etcdcluster)[:2])
+    return format_version(numbers(found.etcdserver)), format_version(numbers(found.etcdcluster)[:2])
 
 
 def parse_members(body: bytes, where: str) -> tuple[Member, ...]:

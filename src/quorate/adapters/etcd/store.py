@@ -30,13 +30,13 @@ from quorate.adapters.etcd.messages import (
 from quorate.adapters.etcd.watching import WatchBroken, WatchState, decode_key, encode_key, range_end
 from quorate.model.records import (
     Absent,
-    Committed,
+    CommitResult,
     Equals,
     Guard,
     KeyValue,
     Position,
     Put,
-    Snapshot,
+    StoreSnapshot,
     Unchanged,
     WatchBatch,
     Write,
@@ -83,7 +83,9 @@ class EtcdStore:
         if position.generation == self.generation:
             self._known_revision = max(self._known_revision, position.revision)
 
-    async def read(self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0) -> Snapshot:
+    async def read(
+        self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0
+    ) -> StoreSnapshot:
         """See `Store.read`."""
         request = TxnRequest(
             success=(*(_read_key(key) for key in keys), *(_read_prefix(prefix) for prefix in prefixes)),
@@ -99,10 +101,10 @@ class EtcdStore:
             raise _store_error(error, default_error=StoreUnavailable) from error
         position = self._position_of(txn_response)
         if sum(len(part.response_range.kvs) for part in txn_response.responses if part.response_range) > MANY_ITEMS:
-            return Snapshot(position, await in_thread(_items, txn_response))
-        return Snapshot(position, _items(txn_response))
+            return StoreSnapshot(position, await in_thread(_items, txn_response))
+        return StoreSnapshot(position, _items(txn_response))
 
-    async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> Committed:
+    async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         """See `Store.commit`.
 
         StoreAlarm with NOSPACE does not prove that nothing was executed: etcd also reports it after executing the write
@@ -118,7 +120,7 @@ class EtcdStore:
         except EtcdError as error:
             raise _store_error(error, default_error=OutcomeUnknown) from error
         position = self._position_of(txn_response)
-        return Committed(position, txn_response.succeeded, () if txn_response.succeeded else _items(txn_response))
+        return CommitResult(position, txn_response.succeeded, () if txn_response.succeeded else _items(txn_response))
 
     async def watch(self, prefix: str, *, after_revision: int) -> AsyncGenerator[WatchBatch]:
         """See `Store.watch`.

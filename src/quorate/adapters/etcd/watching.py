@@ -20,7 +20,7 @@ from __future__ import annotations
 
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Event, WatchCreate, WatchResponse
-from quorate.model.records import Change, Position, WatchBatch
+from quorate.model.records import Position, WatchBatch, WatchEvent
 from quorate.ports.store import Compacted
 
 
@@ -119,7 +119,7 @@ def range_end(prefix: str) -> bytes:
     return start[:-1] + bytes([start[-1] + 1]) if start else b"\0"  # no byte of UTF-8 is 0xFF
 
 
-def _change(event: Event) -> Change:
+def _change(event: Event) -> WatchEvent:
     kept = event.kv
     value = kept.value if event.type == "PUT" else None
-    return Change(decode_key(kept.key), value, kept.mod_revision, kept.create_revision)
+    return WatchEvent(decode_key(kept.key), value, kept.mod_revision, kept.create_revision)

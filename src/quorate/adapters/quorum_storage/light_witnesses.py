@@ -12,7 +12,7 @@ from quorate.adapters.quorum_storage.witness_credentials import read_credentials
 from quorate.adapters.quorum_storage.witness_objects import CONCURRENT_WRITERS, ObjectWitness
 from quorate.adapters.quorum_storage.witness_share import ShareWitness
 from quorate.model.problems import Problem, Refused
-from quorate.model.quorum.light_address import LightKind, ShareAddress, read_light_address
+from quorate.model.quorum.light_address import LightKind, ShareAddress, parse_light_address
 from quorate.ports.light_witness import LightWitness
 
 T = TypeVar("T")
@@ -27,7 +27,7 @@ def open_light_witness(
     if it does not respond within `timeout_s`.
     """
     problems: list[Problem] = []
-    address = _collect_problems(problems, lambda: read_light_address(kind, path))
+    address = _collect_problems(problems, lambda: parse_light_address(kind, path))
     if kind == "share":
         read = None
     else:

@@ -17,7 +17,7 @@ import secrets
 from typing import Final
 
 from quorate.adapters.quorum_storage.object_bucket import Bucket, BucketDenied, BucketUnavailable, StoredObject
-from quorate.model.base import Damaged, decode, encode
+from quorate.model.base import CorruptData, decode, encode
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.light_witness import LightRecord
 from quorate.ports.light_witness import WitnessLost
@@ -63,7 +63,7 @@ class ObjectWitness:
         try:
             found = await self._bucket.get(self._name)
             return self._record(found)
-        except (BucketUnavailable, Damaged) as lost:
+        except (BucketUnavailable, CorruptData) as lost:
             raise WitnessLost(str(lost)) from lost
 
     async def swap(self, expected: LightRecord | None, wanted: LightRecord) -> bool:
@@ -76,7 +76,7 @@ class ObjectWitness:
                 return await self._write(found, wanted)
         except TimeoutError as problem:
             raise WitnessLost(f"the witness has not responded for {self._timeout_s:g} s") from problem
-        except (BucketUnavailable, Damaged) as lost:
+        except (BucketUnavailable, CorruptData) as lost:
             raise WitnessLost(str(lost)) from lost
 
     async def _write(self, found: StoredObject | None, wanted: LightRecord) -> bool:

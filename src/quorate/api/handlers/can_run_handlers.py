@@ -14,7 +14,7 @@ from quorate.control.groups.tried_values import preflight_problems, preflight_va
 from quorate.control.queries import can_run as checks
 from quorate.core.placement.replicas import possible_nodes
 from quorate.core.reasons import node_name
-from quorate.model.base import Damaged, decode, encode, replace
+from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors
 from quorate.model.resources.node_check import LONG_PREFLIGHT_TIMEOUT_S, NOT_RUNNING, PreflightRequest, PreflightResult
@@ -89,7 +89,7 @@ async def _query_nodes(
         response = await call.query_node(node, f"/v1/nodes/{node.node}/can-run", encode(own), LONG_PREFLIGHT_TIMEOUT_S)
         try:
             return decode(response, PreflightResult, node.name) if response is not None else None
-        except Damaged:
+        except CorruptData:
             return None
 
     timeouts_s = (

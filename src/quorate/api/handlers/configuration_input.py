@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any, TypeVar
 
 from quorate.api.inputs import read_fields
-from quorate.model.amounts import read_amount
+from quorate.model.amounts import parse_amount
 from quorate.model.base import Value, replace
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.schema.checks import CheckSettings
@@ -139,7 +139,7 @@ def _normalize_device(entry: dict[str, Any]) -> dict[str, Any]:
         )
 
     for name, unit in (("delay_ms", "ms"), ("timeout_s", "s")):
-        if (amount := read_amount(str(entry.get(name)), unit)) is not None:
+        if (amount := parse_amount(str(entry.get(name)), unit)) is not None:
             entry = {**entry, name: amount}
     return {
         name: {n: text(v) for n, v in value.items()}

@@ -24,7 +24,7 @@ from quorate.model.quorum.witness_host import (
     WitnessRequest,
     WitnessResponse,
 )
-from quorate.model.records import Snapshot
+from quorate.model.records import StoreSnapshot
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.tokens import NewToken, TokenRequest
 from quorate.wire.join_token import SECRET_BYTES
@@ -71,7 +71,7 @@ async def join(call: Call[EnrolmentRequest]) -> EnrolmentResponse:
     key_hash = context.signer.request_key_hash(call.body.certificate_request)
 
     def command(
-        view: ClusterView, snapshot: Snapshot, change_context: ChangeContext
+        view: ClusterView, snapshot: StoreSnapshot, change_context: ChangeContext
     ) -> Transaction[enrolment.JoinResult]:
         return enrolment.enroll(view, call.body, snapshot.get(key), key_hash, change_context)
 
@@ -92,7 +92,7 @@ async def join_as_witness(call: Call[WitnessRequest]) -> WitnessResponse:
     key_hash = context.signer.request_key_hash(call.body.certificate_request)
 
     def command(
-        view: ClusterView, snapshot: Snapshot, change_context: ChangeContext
+        view: ClusterView, snapshot: StoreSnapshot, change_context: ChangeContext
     ) -> Transaction[witnesses.WitnessedCluster]:
         return witnesses.enroll_witness(view, call.body, snapshot.get(key), key_hash, change_context)
 

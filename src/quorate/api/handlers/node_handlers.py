@@ -17,7 +17,7 @@ from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.queries import paths as path_views
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
-from quorate.model.base import Damaged, decode, replace
+from quorate.model.base import CorruptData, decode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused
 from quorate.runtime.threads import in_thread
@@ -122,7 +122,7 @@ async def list_paths(call: Call[NoInput]) -> PathMatrix:
         response = await call.query_node(node, f"/v1/nodes/{node.node}/paths", b"")
         try:
             return decode(response, NodePaths, node.name) if response is not None else None
-        except Damaged:
+        except CorruptData:
             return None
 
     responses = await asyncio.gather(*(query(node) for node in path_views.peers_up(call.context)))

@@ -22,7 +22,7 @@ from quorate.control.execution.wait import Condition, all_of
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, replace
 from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error, quoted
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeRequest, ChangeResponse, SeveralChanges
 
@@ -213,7 +213,7 @@ def _combine(
             problems += _at(number, (one for one in refused.problems if not problems or one.code not in _MISSING))
     if problems:
         raise Refused(problems)
-    first, name = done[0], title[:MAX_TITLE_CHARACTERS] or counted(len(parts), "change")
+    first, name = done[0], title[:MAX_TITLE_CHARACTERS] or pluralize(len(parts), "change")
     result = replace(
         first,
         name=name,

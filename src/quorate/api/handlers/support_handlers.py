@@ -9,7 +9,7 @@ from quorate.api.call import Call, NoInput
 from quorate.api.inputs import read_limit
 from quorate.control.cluster import alert_receivers
 from quorate.control.execution.lookup import find_instance_resource, parse_uint, require
-from quorate.model.base import Damaged, decode, encode, replace
+from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused
 from quorate.model.resources.copies import instance_node, stored_id
@@ -62,7 +62,7 @@ async def resource_log(call: Call[NoInput]) -> ResourceLog:
         response = await call.query_node(node, f"/v1/nodes/{node.node}/resource-log", encode(request), LOG_TIMEOUT_S)
         try:
             return decode(response, ResourceLog, node.name) if response is not None else None
-        except Damaged:
+        except CorruptData:
             return None
 
     nodes = [known.record for _, known in sorted(view.nodes.items()) if instance_node(named) in {0, known.record.node}]

@@ -13,7 +13,7 @@ from quorate.control.execution.executor import MAX_ATTEMPTS, ChangeOutcomeUnknow
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.core.core_group import cluster_addresses
 from quorate.model.problems import Refused, error
-from quorate.model.sessions import LINK_S
+from quorate.model.sessions import LINK_TTL_S
 from quorate.model.users import UserCertificate
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.users import (
@@ -84,7 +84,7 @@ async def make_sign_in_link(call: Call[NoInput]) -> SignInLinkResponse:
         lambda view, change_context: sessions.create_link(view, call.caller, call.context.node, own, change_context),
         call.change_context(),
     )
-    return SignInLinkResponse(code=code, lasts_s=LINK_S, addresses=_console_addresses(call.context))
+    return SignInLinkResponse(code=code, lasts_s=LINK_TTL_S, addresses=_console_addresses(call.context))
 
 
 def _console_addresses(context: Context) -> tuple[str, ...]:

@@ -14,7 +14,7 @@ from quorate.control.execution.read_context import run_in_thread
 from quorate.control.queries.paths import peers_up
 from quorate.control.queries.validation import joining_refusals, validation_report
 from quorate.core.reasons import node_name
-from quorate.model.base import Damaged, decode, encode, replace
+from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.schema.probes import JoiningCheck, JoiningResponse, ProbePlan, SentProbes
 from quorate.schema.validation import MachineFacts, ValidationReport
@@ -42,7 +42,7 @@ async def validate_cluster(call: Call[NoInput]) -> ValidationReport:
         response = await call.query_node(node, f"/v1/nodes/{node.node}/facts", b"")
         try:
             facts = decode(response, MachineFacts, node.name) if response is not None else None
-        except Damaged:
+        except CorruptData:
             return None
         if facts is not None:
             clocks_s[node.name] = facts.wall_time_s - context.wall_time_s()
@@ -80,7 +80,7 @@ async def check_joining(call: Call[JoiningCheck]) -> JoiningResponse:
             return
         response = await call.query_node(node, f"/v1/nodes/{node.node}/probes", encode(replace(plan, own=place)))
         if response is not None:
-            with contextlib.suppress(Damaged):
+            with contextlib.suppress(CorruptData):
                 sent[node.name] = decode(response, SentProbes, node.name)
 
     await asyncio.gather(*map(query, (context.view.nodes[context.node].record, *peers_up(context))))

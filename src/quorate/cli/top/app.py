@@ -20,7 +20,7 @@ from quorate.client.connection import Connection
 from quorate.client.endpoints import find_endpoints
 from quorate.model.base import Value
 from quorate.model.problems import Refused
-from quorate.model.shown_text import counted, printable_text
+from quorate.model.shown_text import pluralize, printable_text
 from quorate.output.actions import ACTIONS, Kind
 from quorate.output.changes import latest_lines
 from quorate.output.cluster_summary import ClusterSummary, Indicator, at_risk, failed_checks, newest, served
@@ -165,7 +165,7 @@ class Top(App[None]):
             return f"{as_of.answered_by} does not respond. As of {summary.age_s:.0f} s ago. Connecting again…"
         if summary.is_old:
             return f"{as_of.answered_by} has no majority, and what you see is {summary.age_s:.0f} s old."
-        counts = f"{counted(len(status.nodes), 'node')}, {counted(len(status.groups), 'group')}"
+        counts = f"{pluralize(len(status.nodes), 'node')}, {pluralize(len(status.groups), 'group')}"
         where = f"{status.name} / {self._place.name}" if self._place.name else f"{status.name}   {counts}"
         return printable_text(f"{where}   {summary.freshness}")
 

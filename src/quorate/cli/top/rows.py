@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.shown_text import capitalized, counted, listed, printable_text, readable
+from quorate.model.shown_text import capitalized, join_names, pluralize, printable_text, readable
 from quorate.output.actions import Kind
 from quorate.output.cluster_summary import ClusterSummary, is_served, next_owners, node_losses, stranded
 from quorate.output.copies import place_of, runs_on
@@ -109,8 +109,8 @@ def _outlook(summary: ClusterSummary, node: NodeView) -> str:
         return node.attestation
     if not loss.keeps_majority:
         return "If it is lost, the whole cluster stops"
-    without = f", and {counted(len(loss.unserved), 'group')} would not be served" if loss.unserved else ""
-    moves = counted(sum(step.what == "move" for step in loss.moves), "group")
+    without = f", and {pluralize(len(loss.unserved), 'group')} would not be served" if loss.unserved else ""
+    moves = pluralize(sum(step.what == "move" for step in loss.moves), "group")
     return f"If it is lost, the cluster would move {moves}{without}"
 
 
@@ -132,7 +132,7 @@ def _group(summary: ClusterSummary, group: GroupView, next_owner: str, fatal: li
     elif group.desired_state == "offline":
         note, more = Cell(""), ""
     elif fatal:
-        lost = listed(fatal, "or")
+        lost = join_names(fatal, "or")
         note, more = Cell(f"none if {lost} is lost", "$warning"), f"If {lost} is lost, no other node can take it"
     else:
         note, more = Cell(next_owner), f"If {group.owner} is lost, {next_owner} takes it" if next_owner else ""

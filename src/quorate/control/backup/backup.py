@@ -18,10 +18,10 @@ from quorate.control.execution.executor import read_store
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model import keys as db
-from quorate.model.backup.archive import BACKUP_FORMAT, BackupArchive, BackupEntry, BackupManifest, PassPhraseForm
+from quorate.model.backup.archive import BACKUP_FORMAT, BackupArchive, BackupEntry, BackupManifest, ScryptParameters
 from quorate.model.base import replace
 from quorate.model.nodes import ClusterSpec
-from quorate.model.records import Snapshot
+from quorate.model.records import StoreSnapshot
 from quorate.ports.secret_keys import SecretKeys
 from quorate.runtime.threads import in_thread
 from quorate.wire.backup_archive import entries_digest, entry_lines, write_archive
@@ -32,7 +32,7 @@ EXCLUDED_PREFIXES: Final = (db.PASSWORD, db.SESSION, db.SIGN_IN_LINK)
 
 
 async def take_backup(
-    context: Context, author: str, reason: str, form: PassPhraseForm | None = None, keys: SecretKeys | None = None
+    context: Context, author: str, reason: str, form: ScryptParameters | None = None, keys: SecretKeys | None = None
 ) -> BackupArchive:
     """Return the whole cluster database as an archive. Raises Refused or TemporarilyRefused.
 
@@ -61,13 +61,13 @@ def record_backup(view: ClusterView, change_context: ChangeContext) -> Transacti
 
 
 def build_archive(
-    snapshot: Snapshot,
+    snapshot: StoreSnapshot,
     cluster: ClusterSpec,
     node: str,
     at: str,
     author: str,
     reason: str,
-    form: PassPhraseForm | None = None,
+    form: ScryptParameters | None = None,
     missing: tuple[str, ...] = (),
 ) -> BackupArchive:
     """Build a backup archive, with its manifest, from a snapshot of the store."""

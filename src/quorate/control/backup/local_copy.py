@@ -10,7 +10,7 @@ from quorate.control.execution.specifications import spec_class_of, to_plain
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model.backup.archive import Backup
-from quorate.model.base import Damaged, Value, decode
+from quorate.model.base import CorruptData, Value, decode
 from quorate.model.history import Plain
 from quorate.model.membership import MemberState
 from quorate.model.records import KeyValue, Position
@@ -73,7 +73,7 @@ def view_snapshot(snapshot: Backup, age_s: float) -> SnapshotView:
         if found is not None:
             try:
                 specifications[entry.key] = to_plain(decode(entry.value, found[1], entry.key))
-            except Damaged as damaged:
+            except CorruptData as damaged:
                 unreadable[entry.key] = str(damaged)
     return SnapshotView(
         cluster=manifest.cluster_name,

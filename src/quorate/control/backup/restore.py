@@ -46,9 +46,9 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model.backup.archive import Backup
 from quorate.model.backup.restore import RestoreItem, RestoreRequest, RestoreResult
-from quorate.model.base import Damaged, replace
+from quorate.model.base import CorruptData, replace
 from quorate.model.problems import Problem, Refused, Severity, error, has_errors, warning
-from quorate.model.records import Snapshot
+from quorate.model.records import StoreSnapshot
 from quorate.model.resources.workload import GroupIntent, GroupSpec, wants_online
 from quorate.model.versions import LOWEST_RELEASE
 from quorate.ports.secret_keys import SecretKeys
@@ -110,7 +110,7 @@ async def restore(
     detail = f"backup of {manifest.cluster_name} at revision {manifest.revision}, {manifest.at}"
 
     def command(
-        view: ClusterView, snapshot: Snapshot, change_context: ChangeContext
+        view: ClusterView, snapshot: StoreSnapshot, change_context: ChangeContext
     ) -> Transaction[RestoreBatchResult]:
         left = current_differences(view)
         busy_now = busy_groups(view, left)
@@ -148,7 +148,7 @@ async def restore(
 def _read(data: bytes, types: TypeCatalogue) -> tuple[Backup, BackupContents, list[Problem]]:
     try:
         backup = read_archive(data, "archive")
-    except Damaged as damaged:
+    except CorruptData as damaged:
         raise Refused([error("backup_damaged", where="archive", problem=damaged)]) from damaged
     problems: list[Problem] = []
     wanted = read_contents(backup, problems)

@@ -36,7 +36,7 @@ from quorate.model.common_properties import CLUSTER_PROPERTIES
 from quorate.model.fencing import FenceDevice
 from quorate.model.nodes import ClusterSpec
 from quorate.model.problems import Problem, warning
-from quorate.model.records import Absent, Guard, Put, Snapshot, Unchanged, Write, guard
+from quorate.model.records import Absent, Guard, Put, StoreSnapshot, Unchanged, Write, guard
 from quorate.model.resources.copies import stored_id
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
@@ -148,7 +148,7 @@ def cluster_setting_problems(view: ClusterView, wanted: BackupContents) -> list[
 
 
 def restore_batch(
-    found: list[RestoreUnit], snapshot: Snapshot, change_context: ChangeContext, cluster: ClusterSpec, detail: str
+    found: list[RestoreUnit], snapshot: StoreSnapshot, change_context: ChangeContext, cluster: ClusterSpec, detail: str
 ) -> Transaction[RestoreBatchResult]:
     """Build a transaction with as many units as fit, and its audit record."""
     taken = next_units(found)

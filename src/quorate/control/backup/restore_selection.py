@@ -28,7 +28,7 @@ from quorate.model import keys
 from quorate.model.alerts import AlertReceiver
 from quorate.model.backup.archive import Backup, BackupEntry
 from quorate.model.backup.checkpoint import CHUNK_BYTES, CheckpointState
-from quorate.model.base import Damaged, MutableState, decode, encode, replace
+from quorate.model.base import CorruptData, MutableState, decode, encode, replace
 from quorate.model.checks import CheckSpec
 from quorate.model.common_properties import NODE
 from quorate.model.fault_domains import FaultDomainTree
@@ -39,7 +39,7 @@ from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.resources.database_jobs import BACKUP_RECORD
 from quorate.model.resources.group_data import GroupData
 from quorate.model.resources.names import full_name
-from quorate.model.resources.node_values import node_of, with_nodes
+from quorate.model.resources.node_values import node_of, translate_nodes
 from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.workload import GroupIntent, GroupSetSpec, GroupSpec, ResourceSpec
 from quorate.model.topology import NetworkSpec
@@ -137,7 +137,7 @@ def read_contents(backup: Backup, problems: list[Problem]) -> BackupContents:
     for entry in (one for one in backup.entries if one.key.startswith(RESTORABLE_PREFIXES)):
         try:
             _read(wanted, entry)
-        except Damaged as damaged:
+        except CorruptData as damaged:
             problems.append(error("backup_damaged", where=entry.key, problem=damaged))
     if wanted.cluster is None:
         problems.append(error("backup_without_cluster", where="archive"))
@@ -161,7 +161,7 @@ def translate_node_numbers(
         _warn_missing_nodes("group", group.name, "preferred_owners", group.preferred_owners, numbers, names, problems)
     for resource in list(wanted.resources.values()):
         owners = _owners(resource.possible_owners, numbers)
-        values = with_nodes(resource.properties, {str(old): str(new) for old, new in numbers.items()}.get)
+        values = translate_nodes(resource.properties, {str(old): str(new) for old, new in numbers.items()}.get)
         name, lists = wanted.full_name(resource), dict[str, Any]()
         for (
             field
@@ -217,7 +217,7 @@ def _fences(
 def _read(wanted: BackupContents, entry: BackupEntry) -> None:
     key, value = entry.key, entry.value
     if len(value) > CHUNK_BYTES:
-        raise Damaged(key, f"it has {len(value)} bytes, more than the cluster database accepts")
+        raise CorruptData(key, f"it has {len(value)} bytes, more than the cluster database accepts")
     if key.startswith(keys.SPEC):
         _read_spec(wanted, key, value)
     elif key.startswith(keys.INTENT_GROUP):
@@ -279,16 +279,16 @@ def _read_spec(wanted: BackupContents, key: str, value: bytes) -> None:
 
 def _require(is_valid: bool, key: str, what: str) -> None:
     if not is_valid:
-        raise Damaged(key, f"it is not a valid record of {what}")
+        raise CorruptData(key, f"it is not a valid record of {what}")
 
 
 def _checked_id(key: str, prefix: str, own: str) -> str:
     """Return the id of an object from its store key.
 
-    Raises Damaged if the record has a different or malformed id, because ids become parts of other keys.
+    Raises CorruptData if the record has a different or malformed id, because ids become parts of other keys.
     """
     if key != prefix + own or not _ID.fullmatch(own):
-        raise Damaged(key, f"it contains the record of {own!r}")
+        raise CorruptData(key, f"it contains the record of {own!r}")
     return own
 
 

@@ -21,7 +21,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.model import base
 from quorate.model import keys as store_keys
 from quorate.model.alerts import AlertReceiver
-from quorate.model.base import Damaged, decode, encode, replace
+from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.fencing import FenceDevice
 from quorate.model.problems import Problem, error, warning
 from quorate.model.records import KeyValue
@@ -55,7 +55,7 @@ def _saved_value(item: KeyValue, own: SecretKeys, saved: SecretKeys | None, miss
             return encode(_saved(decode(item.value, AlertReceiver, item.key), own, saved, missing))
         if item.key.startswith(store_keys.SPEC_RESOURCE):
             return encode(_saved(decode(item.value, ResourceSpec, item.key), own, saved, missing))
-    except Damaged:
+    except CorruptData:
         pass  # corrupt records are backed up too; validation reports them before a restore
     return item.value
 

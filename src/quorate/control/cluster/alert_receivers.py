@@ -22,7 +22,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.versions import level_problems
 from quorate.core.reasons import node_name
 from quorate.model import keys
-from quorate.model.alerts import INCIDENT, Alert, AlertReceiver, AlertWay, Delivery
+from quorate.model.alerts import INCIDENT, Alert, AlertMode, AlertReceiver, Delivery
 from quorate.model.base import replace
 from quorate.model.messages.catalogue import is_known
 from quorate.model.problems import Problem, Refused, error, quoted
@@ -45,7 +45,7 @@ TEST_TIMEOUT_S: Final = 15.0
 """The timeout for a test message, in seconds. Clients wait slightly longer for the response."""
 SETTINGS: Final = ("way", "target", "severity", "kinds", "server", "sender", "user", "alive_every_s", "managed_by")
 """The settings of a receiver, except for its secrets."""
-SECRETS: Final[dict[AlertWay, frozenset[str]]] = {
+SECRETS: Final[dict[AlertMode, frozenset[str]]] = {
     "mail": frozenset({"password"}),
     "webhook": frozenset({"token", "url"}),
     "command": frozenset(),

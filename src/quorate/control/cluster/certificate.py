@@ -21,7 +21,7 @@ from quorate.model.base import replace
 from quorate.model.cluster_certificate import BINDING, ClusterCertificate
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.records import guard
-from quorate.model.shared_keys import certificates
+from quorate.model.shared_keys import split_pem_bundle
 from quorate.ports.secret_keys import SecretKeys
 from quorate.schema.cluster import ClusterCertificateView, GivenCertificate
 
@@ -69,7 +69,7 @@ def certificate_record(
 
 def _leaf_certificate(certificate: str) -> Certificate:
     """Return the first certificate of a PEM chain. The others are its issuers."""
-    own, *_ = certificates(certificate)
+    own, *_ = split_pem_bundle(certificate)
     return read_certificate(ssl.PEM_cert_to_DER_cert(own))
 
 

@@ -13,7 +13,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.checks import RANGES, CheckSpec, read_target
+from quorate.model.checks import RANGES, CheckSpec, parse_target
 from quorate.model.problems import Problem, Refused, error, quoted, warning
 from quorate.model.records import guard
 from quorate.model.resources.health_check import CommandCheck
@@ -51,7 +51,7 @@ def check_problems(spec: CheckSpec) -> list[Problem]:
         found = [error("check_name_form", where="name", name=quoted(spec.name))]
     if not 0 < len(spec.targets) <= MAX_TARGETS:
         found.append(error("check_target_count", where="targets", most=MAX_TARGETS))
-    targets = {text: read_target(text) if len(text) <= MAX_CHARACTERS else None for text in spec.targets[:MAX_TARGETS]}
+    targets = {text: parse_target(text) if len(text) <= MAX_CHARACTERS else None for text in spec.targets[:MAX_TARGETS]}
     found += [
         error("check_target_form", where="targets", target=quoted(text)) for text, one in targets.items() if not one
     ]

@@ -16,7 +16,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.network.network_state import network_status
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.common_properties import INTERFACE, NETWORK, read_common
+from quorate.model.common_properties import INTERFACE, NETWORK, parse_common
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.records import Guard, Write, guard
 from quorate.model.resources.properties import PropertyValue
@@ -30,7 +30,7 @@ def change_network(
     """Change the role, the metric or the description of a network."""
     problems: list[Problem] = []
     spec = find_network(view, name, problems)
-    values, more = read_common(NETWORK, request.properties, "properties")
+    values, more = parse_common(NETWORK, request.properties, "properties")
     problems += more
     if "metric" in values and values.get("auto_metric") is True:
         problems.append(error("metric_contradiction", where="properties.metric"))
@@ -80,7 +80,7 @@ def change_interface(
     """Change the description of a network interface. Nodes detect all its other properties themselves."""
     problems: list[Problem] = []
     found = find_interface(view, name, problems)
-    values, more = read_common(INTERFACE, request.properties, "properties")
+    values, more = parse_common(INTERFACE, request.properties, "properties")
     problems += more
     if found is None or problems:
         raise Refused(problems)

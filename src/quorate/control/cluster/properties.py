@@ -16,7 +16,7 @@ from quorate.core.membership.versions import functional_level, software_of
 from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.common_properties import CLUSTER, fields_of, read_common
+from quorate.model.common_properties import CLUSTER, fields_of, parse_common
 from quorate.model.common_properties.cluster import ADDRESS
 from quorate.model.nodes import ClusterSpec
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
@@ -36,7 +36,7 @@ def change_cluster(
 ) -> Transaction[ChangeResult]:
     """Set cluster properties, after validating that the new values are consistent."""
     known = cluster_record(view)
-    values, problems = read_common(CLUSTER, request.properties, "properties")
+    values, problems = parse_common(CLUSTER, request.properties, "properties")
     if has_errors(problems):
         raise Refused(problems)
     address = values.pop(ADDRESS.name, None)

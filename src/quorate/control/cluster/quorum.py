@@ -21,7 +21,7 @@ from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.model.quorum.configuration import LIGHT_KINDS, QuorumModel, QuorumSpec, StorageKind
 from quorate.model.records import guard
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 from quorate.schema.quorum import QuorumRequest
 
 MODELS: Final[tuple[QuorumModel, ...]] = get_args(QuorumModel)
@@ -142,7 +142,7 @@ def _model_change_problems(view: ClusterView, model: str) -> list[Problem]:
         return [error("no_node_may_vote", where="model")]
     if model == "node_majority" and not has_majority(possible_voters, up):
         return [
-            error("quorum_resource_needed", where="model", up=len(up), voters=counted(len(possible_voters), "voter"))
+            error("quorum_resource_needed", where="model", up=len(up), voters=pluralize(len(possible_voters), "voter"))
         ]
     if model == "disk_only" and len(up) < len(possible_voters):
         return [error("voters_down", where="model", nodes=_names(view, possible_voters - up))]

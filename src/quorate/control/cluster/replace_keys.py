@@ -17,7 +17,7 @@ from quorate.model.nodes import EvictedNode
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.records import guard
-from quorate.model.shared_keys import KEY_STEPS, next_replacement
+from quorate.model.shared_keys import KEY_STEPS, next_rotation
 
 
 def find_evicted_node(view: ClusterView, key: str) -> EvictedNode:
@@ -31,7 +31,7 @@ def find_evicted_node(view: ClusterView, key: str) -> EvictedNode:
 def replace_keys(view: ClusterView, change_context: ChangeContext) -> Transaction[ChangeResult]:
     """Start a rotation of the shared keys. It supersedes a rotation that is still in progress."""
     cluster, known = cluster_record(view).record, view.key_change
-    begun = next_replacement(known.record if known is not None else None)
+    begun = next_rotation(known.record if known is not None else None)
     change = Transaction(
         (guard(keys.KEY_CHANGE, known),),
         (put(keys.KEY_CHANGE, begun),),

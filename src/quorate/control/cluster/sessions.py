@@ -24,7 +24,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, quoted, warning
 from quorate.model.records import Write, guard
-from quorate.model.sessions import IDLE_S, LINK_S, SESSION_S, Password, SignedIn, SignInLink
+from quorate.model.sessions import IDLE_TIMEOUT_S, LINK_TTL_S, SESSION_TTL_S, ConsoleSession, Password, SignInLink
 from quorate.model.users import RoleName
 from quorate.schema.users import SessionList, SessionView
 
@@ -43,7 +43,7 @@ def token_hash(secret: str) -> str:
     return hashlib.sha256(secret.encode()).hexdigest()
 
 
-def _is_valid(record: SignedIn | SignInLink, valid: Container[str], now_s: float) -> bool:
+def _is_valid(record: ConsoleSession | SignInLink, valid: Container[str], now_s: float) -> bool:
     return record.until_s >= now_s and record.credential in valid
 
 
@@ -94,7 +94,7 @@ def _role_of_certificates(view: ClusterView, name: str, now_s: float) -> str:
     return roles.pop() if len(roles) == 1 else ""
 
 
-def create_session(view: ClusterView, session: str, record: SignedIn) -> Transaction[SignedIn]:
+def create_session(view: ClusterView, session: str, record: ConsoleSession) -> Transaction[ConsoleSession]:
     """Sign a user in. `session` is the hash of the session token.
 
     Raises Refused if the credential is no longer valid. The transaction also deletes some expired sessions.
@@ -107,7 +107,7 @@ def create_session(view: ClusterView, session: str, record: SignedIn) -> Transac
     return Transaction((guard(key, None),), (put(key, record), *deletions), record)
 
 
-def sessions_to_delete(current: Mapping[str, SignedIn], new: SignedIn, valid: Container[str]) -> list[str]:
+def sessions_to_delete(current: Mapping[str, ConsoleSession], new: ConsoleSession, valid: Container[str]) -> list[str]:
     """Return the sessions to delete when `new` starts: the user's oldest beyond the limit, then the invalid ones."""
     ended = {own for own, record in current.items() if not _is_valid(record, valid, new.began_s)}
     same = [own for own, record in current.items() if own not in ended and _is_of(record, new.name)]
@@ -115,15 +115,17 @@ def sessions_to_delete(current: Mapping[str, SignedIn], new: SignedIn, valid: Co
     return [*same[MAX_SESSIONS - 1 :], *sorted(ended)]
 
 
-def new_session(name: str, role: RoleName, credential: str, source: str, now_s: float) -> SignedIn:
+def new_session(name: str, role: RoleName, credential: str, source: str, now_s: float) -> ConsoleSession:
     """Return the record of a session that starts now."""
-    lasts_s = IDLE_S if role == "administrator" else SESSION_S
-    return SignedIn(name=name, role=role, began_s=now_s, until_s=now_s + lasts_s, source=source, credential=credential)
+    lasts_s = IDLE_TIMEOUT_S if role == "administrator" else SESSION_TTL_S
+    return ConsoleSession(
+        name=name, role=role, began_s=now_s, until_s=now_s + lasts_s, source=source, credential=credential
+    )
 
 
-def extend_session(session: SignedIn, now_s: float) -> SignedIn | None:
+def extend_session(session: ConsoleSession, now_s: float) -> ConsoleSession | None:
     """Return an administrator's session with its idle timeout renewed, or None if no extension is due."""
-    until_s = min(now_s + IDLE_S, session.began_s + SESSION_S)
+    until_s = min(now_s + IDLE_TIMEOUT_S, session.began_s + SESSION_TTL_S)
     if session.role != "administrator" or until_s < session.until_s + EXTEND_INTERVAL_S:
         return None
     return replace(session, until_s=until_s)
@@ -138,7 +140,7 @@ def create_link(
     """
     role = next(one for one in get_args(RoleName) if one == caller.role.name.lower())
     now_s, credential = change_context.at_s, caller.credential or node_credential(own_node)
-    record = SignInLink(name=caller.name, role=role, until_s=now_s + LINK_S, credential=credential)
+    record = SignInLink(name=caller.name, role=role, until_s=now_s + LINK_TTL_S, credential=credential)
     links = {own: known.record for own, known in view.sign_in_links.items()}
     previous = [own for own, link in links.items() if link.name == caller.name]
     previous += [own for own, link in links.items() if link.name != caller.name and link.until_s < now_s]
@@ -156,7 +158,7 @@ def valid_link(view: ClusterView, code: str, now_s: float) -> Versioned[SignInLi
 
 def redeem_link(
     view: ClusterView, code: str, session: str, source: str, change_context: ChangeContext
-) -> Transaction[SignedIn]:
+) -> Transaction[ConsoleSession]:
     """Sign in the owner of a link, and delete the link. Raises Refused."""
     known = valid_link(view, code, change_context.at_s)
     link, key = known.record, keys.SIGN_IN_LINK + code
@@ -166,7 +168,7 @@ def redeem_link(
     return Transaction((*begun.guards, guard(key, known)), (*begun.writes, delete(key)), begun.result)
 
 
-def caller_of_session(view: ClusterView, known: SignedIn | None, now_s: float) -> Caller | None:
+def caller_of_session(view: ClusterView, known: ConsoleSession | None, now_s: float) -> Caller | None:
     """Return the user of a session, or None if the session is missing or no longer valid."""
     if known is None or not _is_valid(known, valid_credentials(view, now_s), now_s):
         return None
@@ -190,7 +192,7 @@ def list_sessions(context: ReadContext) -> SessionList:
     """Return all valid sessions, newest first."""
     now_s = context.wall_time_s()
     valid = valid_credentials(context.view, now_s)
-    known: list[tuple[str, Versioned[SignedIn]]] = sorted(
+    known: list[tuple[str, Versioned[ConsoleSession]]] = sorted(
         context.view.sessions.items(), key=lambda item: -item[1].record.began_s
     )
     return SessionList(
@@ -216,5 +218,5 @@ def session_deletions(view: ClusterView, name: str) -> list[Write]:
     return [delete(key) for found in (sessions, links) for key in itertools.islice(found, MAX_DELETIONS)]
 
 
-def _is_of(record: SignedIn | SignInLink, name: str) -> bool:
+def _is_of(record: ConsoleSession | SignInLink, name: str) -> bool:
     return record.name.casefold() == name.casefold()

@@ -18,7 +18,7 @@ from quorate.model.base import replace
 from quorate.model.nodes import Destruction
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.records import Guard, Write, guard
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 from quorate.schema.cluster import DestroyRequest
 
 
@@ -53,8 +53,8 @@ def destroy_cluster(
                     where="cluster",
                     override="--yes",
                     cluster=cluster.name,
-                    nodes=counted(len(view.nodes), "node"),
-                    groups=counted(len(view.stored_groups), "group"),
+                    nodes=pluralize(len(view.nodes), "node"),
+                    groups=pluralize(len(view.stored_groups), "group"),
                 )
             ]
         )

@@ -30,7 +30,7 @@ from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.records import guard
 from quorate.model.sessions import Password
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 from quorate.model.users import MAX_DAYS, RoleName, UserCertificate
 from quorate.schema.users import UserCertificateRequest, UserList, UserView
 
@@ -104,7 +104,7 @@ def renew_certificate(
     if known is None or key_hash != caller.key:
         raise Refused([error("not_own_certificate", where="certificate_request")])
     if not known.record.is_renewable:
-        validity = counted(known.record.days, "day")
+        validity = pluralize(known.record.days, "day")
         raise Refused([error("certificate_not_renewable", where="certificate_request", validity=validity)])
     renewed = replace(known.record, expires_s=int(change_context.at_s) + known.record.days * DAY_S)
     if renewed.expires_s < known.record.expires_s + DAY_S:
@@ -139,7 +139,7 @@ def revoke_user(view: ClusterView, name: str, change_context: ChangeContext) -> 
         ChangeResult(id=next(iter(found)).partition("/")[2], name=shown, warnings=warnings),
     )
     certificates = sum(key.startswith(keys.USER) for key in found)
-    parts = [counted(certificates, "certificate")] + ["the password"] * (len(found) - certificates)
+    parts = [pluralize(certificates, "certificate")] + ["the password"] * (len(found) - certificates)
     return audited(change, change_context, "revoke", "user", " and ".join(parts) if len(found) > 1 else "")
 
 

@@ -20,7 +20,7 @@ from quorate.core.reasons import cause_sentence, format_reason, node_name, proof
 from quorate.model import keys
 from quorate.model.nodes import NodeIntent
 from quorate.model.resources.workload import Assignment, ResourceFlags, ResourceSpec, ResourceStatus, shown_state
-from quorate.model.shown_text import counted, readable
+from quorate.model.shown_text import pluralize, readable
 
 
 class EventDetector:
@@ -99,7 +99,7 @@ class EventDetector:
             owners = (known.record.owner for group in view.suspended_groups if (known := view.assignments.get(group)))
             count = sum(owner == node for owner in owners)
             data: EventData = {"node": node, "groups": count}
-            yield ClusterEvent("node_suspended", node_name(view, node), data, {"frozen": counted(count, "group")})
+            yield ClusterEvent("node_suspended", node_name(view, node), data, {"frozen": pluralize(count, "group")})
         for node in sorted(previous - self._suspended):
             yield ClusterEvent("node_suspension_ended", node_name(view, node), {"node": node})
 
@@ -163,7 +163,7 @@ class EventDetector:
             if previous == max(failures):
                 return
             data = {"node": node, "failures": found.failures}
-            yield ClusterEvent("node_quarantined", name, data, {"times": counted(found.failures, "time")})
+            yield ClusterEvent("node_quarantined", name, data, {"times": pluralize(found.failures, "time")})
         elif previous is not None and not failures and node in view.nodes:  # no event about an evicted node
             yield ClusterEvent("quarantine_cleared", name, {"node": node})
 

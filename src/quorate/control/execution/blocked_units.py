@@ -5,10 +5,10 @@ from __future__ import annotations
 from quorate.core.cluster_view import ClusterView
 from quorate.core.unit_control import units_of
 from quorate.model.problems import Problem, warning
-from quorate.model.shown_text import listed
+from quorate.model.shown_text import join_names
 
 
 def blocked_unit_warnings(view: ClusterView, machines: str) -> list[Problem]:
     """Return a warning if the cluster manages systemd units. `machines` names the machines that leave."""
     units = sorted(units_of(known.record for known in view.stored_resources.values()))
-    return [warning("units_stay_blocked", where="node", machines=machines, units=listed(units))] if units else []
+    return [warning("units_stay_blocked", where="node", machines=machines, units=join_names(units))] if units else []

@@ -17,7 +17,7 @@ from quorate.control.execution.executor import read_store, wait_for_cache, with_
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.model import keys
 from quorate.model.problems import Refused, error
-from quorate.model.records import Committed, Guard, Snapshot, WatchBatch, Write
+from quorate.model.records import CommitResult, Guard, StoreSnapshot, WatchBatch, Write
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest, Violation
@@ -114,7 +114,9 @@ class _CallerStore:
         self._pending_guard: tuple[Guard, ...] = ()
         """The guard of the last transaction, if that got no response."""
 
-    async def read(self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0) -> Snapshot:
+    async def read(
+        self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0
+    ) -> StoreSnapshot:
         """See `Store.read`."""
         return await self._context.store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s)
 
@@ -122,7 +124,7 @@ class _CallerStore:
         """See `Store.watch`."""
         return self._context.store.watch(prefix, after_revision=after_revision)
 
-    async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> Committed:
+    async def commit(self, guards: Sequence[Guard], writes: Sequence[Write], *, timeout_s: float = 1.0) -> CommitResult:
         """See `Store.commit`. Raises Refused if the cache shows that the caller has lost access.
 
         If the cache does not show that yet, the transaction fails like any other conflict.

@@ -12,9 +12,9 @@ from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.problems import Problem, error
 from quorate.model.records import Put, Write
-from quorate.model.resources.copies import AT, may_be_copied
+from quorate.model.resources.copies import AT, may_be_cloned
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
-from quorate.model.shown_text import listed
+from quorate.model.shown_text import join_names
 
 _STORED_ONCE = (keys.SPEC_GROUP, keys.SPEC_RESOURCE, keys.INTENT_GROUP)
 
@@ -37,7 +37,7 @@ def clone_problems(view: ClusterView, writes: Sequence[Write], types: TypeCatalo
 def _problems(view: ClusterView, types: TypeCatalogue) -> Iterator[Problem]:
     for group in view.cloned_groups.values():
         for spec in view.resources_of.get(group.id, {}).values():
-            if not may_be_copied(spec):
+            if not may_be_cloned(spec):
                 name, why = view.full_name(spec), _why_not_clonable(spec, types)
                 yield error("cannot_have_copies", where=f"resource.{name}", resource=name, why=why, group=group.name)
     yield from _health_check_problems(view)
@@ -82,5 +82,5 @@ def _why_not_clonable(spec: ResourceSpec, types: TypeCatalogue) -> str:
     manifest = types.find(spec.type)
     if manifest is None or not manifest.can_have_copies:
         return f"the type {manifest.display_name if manifest else spec.type} must be active on one node only"
-    needed = (f"{name}={listed(list(choices), 'or')}" for name, choices in manifest.copies_require)
-    return f"the type {manifest.display_name} must be active on one node only, except with {listed(list(needed))}"
+    needed = (f"{name}={join_names(list(choices), 'or')}" for name, choices in manifest.copies_require)
+    return f"the type {manifest.display_name} must be active on one node only, except with {join_names(list(needed))}"

@@ -22,12 +22,12 @@ from quorate.model import keys
 from quorate.model.base import LocalValue, Value, replace
 from quorate.model.change_id import RANDOM_BYTES, create_change_id
 from quorate.model.problems import Refused, error
-from quorate.model.records import Absent, Committed, Guard, Put, Snapshot, Unchanged, guard
+from quorate.model.records import Absent, CommitResult, Guard, Put, StoreSnapshot, Unchanged, guard
 from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreRefused, StoreUnavailable
 
 A = TypeVar("A", bound=Value)
 Command = Callable[[ClusterView, ChangeContext], Transaction[A]]
-CommandWithSnapshot = Callable[[ClusterView, Snapshot, ChangeContext], Transaction[A]]
+CommandWithSnapshot = Callable[[ClusterView, StoreSnapshot, ChangeContext], Transaction[A]]
 
 MAX_ATTEMPTS: Final = 100
 """The number of conflicts after which `execute` gives up. Each means that another change won the race."""
@@ -135,7 +135,7 @@ async def execute(context: Context, command: Command[A], change_context: ChangeC
 async def start_change(context: Context, command: Command[A], change_context: ChangeContext) -> CommittedChange[A]:
     """Like `execute`, but also return the revision, so that the caller can wait for the effects."""
 
-    def without_snapshot(view: ClusterView, snapshot: Snapshot, change_context: ChangeContext) -> Transaction[A]:
+    def without_snapshot(view: ClusterView, snapshot: StoreSnapshot, change_context: ChangeContext) -> Transaction[A]:
         del snapshot
         return command(view, change_context)
 
@@ -155,7 +155,7 @@ async def execute_with_snapshot(
 async def _execute(
     context: Context, read_keys: tuple[str, ...], command: CommandWithSnapshot[A], change_context: ChangeContext
 ) -> CommittedChange[A]:
-    snapshot = Snapshot(context.view.position, ())
+    snapshot = StoreSnapshot(context.view.position, ())
     is_current = bool(read_keys)
 
     async def decide() -> Transaction[A]:
@@ -203,7 +203,7 @@ def with_damaged_revisions(view: ClusterView, guards: Iterable[Guard]) -> tuple[
     return tuple(g if revision is None else Unchanged(g.key, revision) for g, revision in revisions)
 
 
-def _was_already_written(committed: Committed, change: Transaction[A]) -> bool:
+def _was_already_written(committed: CommitResult, change: Transaction[A]) -> bool:
     """Return True if an earlier attempt committed this transaction, because its audit record exists."""
     audit = {g.key for g in change.guards if isinstance(g, Absent) and g.key.startswith(keys.AUDIT)}
     return any(item.key in audit for item in committed.current)
@@ -211,7 +211,7 @@ def _was_already_written(committed: Committed, change: Transaction[A]) -> bool:
 
 async def read_store(
     context: Context, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0
-) -> Snapshot:
+) -> StoreSnapshot:
     """Read keys and prefixes from the store. Raise TemporarilyRefused if it is unavailable.
 
     `timeout_s` applies to each attempt. Most changes start with a read, so this also retries for `UNAVAILABLE_RETRY_S`.
@@ -232,7 +232,7 @@ def store_read_failure(problem: StoreUnavailable | StoreAlarm) -> TemporarilyRef
     return TemporarilyRefused(_alarm(problem) if isinstance(problem, StoreAlarm) else _unavailable())
 
 
-async def _commit(context: Context, change: Transaction[A]) -> Committed:
+async def _commit(context: Context, change: Transaction[A]) -> CommitResult:
     """Send the transaction to the store, and retry until its outcome is known."""
     now = asyncio.get_running_loop().time
     unknown, refuses_at_s = False, now() + UNAVAILABLE_RETRY_S
@@ -261,14 +261,14 @@ async def _commit(context: Context, change: Transaction[A]) -> Committed:
         raise Refused([error("change_too_large", why=problem)]) from problem
 
 
-async def _find_written(context: Context, change: Transaction[A]) -> Committed | None:
+async def _find_written(context: Context, change: Transaction[A]) -> CommitResult | None:
     """Return the commit result if the transaction's audit record exists, otherwise None."""
     audit = [g.key for g in change.guards if isinstance(g, Absent) and g.key.startswith(keys.AUDIT)]
     try:
         snapshot = await context.store.read(keys=audit)
     except (StoreUnavailable, StoreAlarm):
         return None
-    return Committed(snapshot.position, succeeded=True) if snapshot.items else None
+    return CommitResult(snapshot.position, succeeded=True) if snapshot.items else None
 
 
 async def wait_for_cache(context: Context, revision: int, *, is_required: bool = True) -> None:

@@ -87,7 +87,7 @@ def rename_index_entry(
 ) -> tuple[tuple[Guard, ...], tuple[Write, ...]]:
     """Return the guards and writes that update the unique-name index when an object is renamed.
 
-    `own` is the id of the object. None are needed if the names differ only in case.
+    `object_id` is the id of the object. None are needed if the names differ only in case.
     """
     old, new = keys.name(kind, previous), keys.name(kind, wanted)
     return ((guard(new, None),), (Put(new, object_id.encode()), delete(old))) if old != new else ((), ())

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from quorate.control.execution.lookup import find_node
 from quorate.core.cluster_view import ClusterView
 from quorate.model.problems import MAX_PROBLEMS, Problem, error
-from quorate.model.resources.node_values import AT, node_of, property_of, with_nodes
+from quorate.model.resources.node_values import AT, node_of, property_of, translate_nodes
 from quorate.model.resources.properties import PropertyValue
 
 
@@ -25,7 +25,7 @@ def with_node_names(view: ClusterView, stored: Mapping[str, PropertyValue]) -> d
 
 def with_node_numbers(view: ClusterView, named: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
     """Return properties with node numbers instead of node names in their keys. Omit values for unknown nodes."""
-    return with_nodes(named, lambda name: str(node.node) if (node := find_node(view, name, [])) else None)
+    return translate_nodes(named, lambda name: str(node.node) if (node := find_node(view, name, [])) else None)
 
 
 def with_known_nodes(

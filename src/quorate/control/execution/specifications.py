@@ -90,7 +90,7 @@ def cached_plain_spec(view: ClusterView, key: str) -> Plain | None:
 
 
 def from_plain(key: str, value: Plain) -> Value:
-    """Convert a plain dict back into the record for this key. Raises Damaged if it is invalid."""
+    """Convert a plain dict back into the record for this key. Raises CorruptData if it is invalid."""
     found = spec_class_of(key)
     assert found is not None, key
     return decode(encode(value), found[1], key)
@@ -99,7 +99,7 @@ def from_plain(key: str, value: Plain) -> Value:
 def flatten(key: str, value: Plain | None) -> dict[str, Any]:
     """Return all fields of a spec with their values, including defaults.
 
-    Entries of nested mappings get dotted names. Raises Damaged if the spec is invalid.
+    Entries of nested mappings get dotted names. Raises CorruptData if the spec is invalid.
     """
     if value is None:
         return {}

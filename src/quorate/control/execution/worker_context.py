@@ -11,7 +11,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.read_context import ContextCopy, copy_context, format_rfc3339
 from quorate.core.authority.messages import Report
 from quorate.model.base import LocalValue
-from quorate.model.records import Snapshot
+from quorate.model.records import StoreSnapshot
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.secret import Secret
 from quorate.ports.secret_keys import SecretKeys
@@ -37,8 +37,10 @@ def worker_context(context: Context) -> Context:
 class _Reader(LocalValue):
     _store: Any
 
-    async def read(self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0) -> Snapshot:
-        return cast("Snapshot", self._store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s))
+    async def read(
+        self, *, keys: Sequence[str] = (), prefixes: Sequence[str] = (), timeout_s: float = 1.0
+    ) -> StoreSnapshot:
+        return cast("StoreSnapshot", self._store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s))
 
 
 class _NoKeys(LocalValue):

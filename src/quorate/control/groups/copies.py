@@ -16,7 +16,7 @@ from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.copies import instance_id
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec, wants_online
-from quorate.model.shown_text import listed
+from quorate.model.shown_text import join_names
 
 
 def start_instance(
@@ -76,7 +76,7 @@ def clone_needed_problems(view: ClusterView, group: GroupSpec, name: str) -> lis
     ]
     if not names:
         return []
-    return [error("copies_needed", where="group", group=name, stored=group.name, needing=listed(sorted(names)))]
+    return [error("copies_needed", where="group", group=name, stored=group.name, needing=join_names(sorted(names)))]
 
 
 def require_single_instance(view: ClusterView, about: GroupSpec | ResourceSpec) -> None:

@@ -26,7 +26,7 @@ from quorate.model.common_properties import RESOURCE_PROPERTIES, values_of
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.dependency import format_dependency, providers
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import read_properties
+from quorate.model.resources.resource_type import parse_private_properties
 from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.resources import CopyRequest, NewCheckpoint, NewResource
 
@@ -94,7 +94,7 @@ def copy_resource(
 def _canonical(types: TypeCatalogue, spec: ResourceSpec, given: dict[str, PropertyValue]) -> dict[str, PropertyValue]:
     """Return the properties under their canonical names, so that they override those of the original."""
     manifest = types.find(spec.type)
-    given = read_properties(manifest, given) if manifest is not None else given
+    given = parse_private_properties(manifest, given) if manifest is not None else given
     return {manifest.key_of(name) if manifest is not None else name: value for name, value in given.items()}
 
 

@@ -15,7 +15,7 @@ from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.workload import ResourceSpec
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 
 NODE_LIST_PROPERTIES: Final = ("asynchronous_nodes", "never_primary_nodes")
 _COMMIT_DEFAULTS: Final = {"synchronous_standbys": 1, "required_standbys": 0, "asynchronous_nodes": ()}
@@ -83,7 +83,7 @@ def _node_problems(view: ClusterView, before: ResourceSpec | None, spec: Resourc
     elif assignment is not None and assignment.owner in newly_barred and is_primary_running(view, spec):
         yield error("never_primary_is_primary", where=where, node=node_name(view, assignment.owner), group=group)
     available = max(len(policy.eligible(replica_nodes(view, spec))) - 1, 0)
-    can = counted(available, "replica")
+    can = pluralize(available, "replica")
     if available < policy.required:
         yield error("commits_would_always_wait", where="common.required_standbys", required=policy.required, can=can)
     elif available < policy.synchronous > 1:

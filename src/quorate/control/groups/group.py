@@ -41,7 +41,7 @@ from quorate.core.placement.state import EVACUATION_CODES, PlacementState
 from quorate.core.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.common_properties import GROUP, fields_of, read_common
+from quorate.model.common_properties import GROUP, fields_of, parse_common
 from quorate.model.problems import Problem, Refused, error, has_errors, quoted, warning
 from quorate.model.records import Guard, Put, guard
 from quorate.model.resources.copies import instance_id, stored_id
@@ -66,7 +66,7 @@ def create_group(view: ClusterView, request: NewGroup, change_context: ChangeCon
     if view.find(view.groups, request.name) is not None:
         problems.append(name_taken("group", request.name, "name"))
     preferred = find_nodes(view, request.preferred_owners, problems, "preferred_owners")
-    values, faults = read_common(GROUP, request.properties, "properties")
+    values, faults = parse_common(GROUP, request.properties, "properties")
     problems += faults
     fields = _fields(view, values, problems)
     if preferred and "preferred_owners" in values:
@@ -96,7 +96,7 @@ def change_group(
     """Set common properties of a group. A list, such as the preferred owners, is replaced completely."""
     problems: list[Problem] = []
     spec = find_group(view, name, problems)
-    values, faults = read_common(GROUP, request.properties, "properties")
+    values, faults = parse_common(GROUP, request.properties, "properties")
     problems += faults
     fields = _fields(view, values, problems)
     if spec is None or problems:

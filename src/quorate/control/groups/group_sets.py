@@ -16,7 +16,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.group_run.start_order import StartOrder
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.common_properties import SET, fields_of, read_common
+from quorate.model.common_properties import SET, fields_of, parse_common
 from quorate.model.problems import Problem, Refused, error, limited_problems
 from quorate.model.records import Put, guard
 from quorate.model.resources.dependency import Expression, find_cycle, format_dependency, parse_dependency, providers
@@ -115,7 +115,7 @@ def change_set_properties(
     """Set common properties of a group set."""
     problems: list[Problem] = []
     spec = find_set(view, name, problems)
-    values, faults = read_common(SET, request.properties, "properties")
+    values, faults = parse_common(SET, request.properties, "properties")
     if spec is None or problems + faults:
         raise Refused([*problems, *faults])
     return _write_set(view, spec, replace(spec, **fields_of(SET, values)), change_context)
@@ -169,7 +169,7 @@ def _apply_request(
     view: ClusterView, spec: GroupSetSpec, request: GroupSetRequest, problems: list[Problem]
 ) -> GroupSetSpec:
     given = {d.name: value for d in SET.settable if (value := getattr(request, d.name)) is not None}
-    values, faults = read_common(SET, given, "")
+    values, faults = parse_common(SET, given, "")
     problems += faults
     groups, expression = spec.groups, spec.depends_on
     if request.groups is not None:

@@ -10,7 +10,7 @@ from quorate.model.problems import Problem, error, quoted, warning
 from quorate.model.resources.node_values import values_on
 from quorate.model.resources.replicated_disks import REPLICATED_DISK, device_of, port_of
 from quorate.model.resources.workload import ResourceSpec
-from quorate.model.shown_text import listed
+from quorate.model.shown_text import join_names
 
 
 def disks_by_device(view: ClusterView) -> dict[str, ResourceSpec]:
@@ -29,7 +29,7 @@ def replicated_disk_problems(view: ClusterView, before: ResourceSpec | None, spe
     owners = [node_name(view, node) for node in spec.possible_owners]
     if source and owners and source.casefold() not in map(str.casefold, owners):
         where = "properties.take_over_from"
-        yield error("take_over_from_no_owner", where=where, name=quoted(source), owners=listed(owners, "or"))
+        yield error("take_over_from_no_owner", where=where, name=quoted(source), owners=join_names(owners, "or"))
     if before is not None:
         yield from _dropped_disk_warnings(view, before, spec)
         yield from _stale_reference_warnings(view, before, spec)

@@ -43,7 +43,7 @@ from quorate.model.common_properties import (
     RESOURCE_PROPERTIES,
     fields_of,
     find_common,
-    read_common,
+    parse_common,
     record_problems,
 )
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
@@ -59,7 +59,7 @@ from quorate.model.resources.resource_type import (
     Manifest,
     ResourceClass,
     check_properties,
-    read_properties,
+    parse_private_properties,
     secret_values,
 )
 from quorate.model.resources.subnets import reserved_as
@@ -93,7 +93,7 @@ def validate_with_type(
         return []
     manifest = manifest.with_secrets((*secrets, *(current.secrets if current is not None else ())))
     values = merged_properties(
-        manifest, current.properties if current is not None else {}, read_properties(manifest, given)
+        manifest, current.properties if current is not None else {}, parse_private_properties(manifest, given)
     )
     secrets_left = current is not None and not current.secrets.keys() <= secret_values(manifest, given).keys()
     if secrets_left or has_errors([*name_problems(name, "name"), *check_properties(manifest, values)]):
@@ -104,7 +104,7 @@ def validate_with_type(
     if found is None:
         return []
     mask = SecretMask(part for value in secret_values(manifest, given).values() for part in secret_parts(value))
-    found = replace(found, reason=mask.hide(found.reason))
+    found = replace(found, reason=mask.mask(found.reason))
     if found.only_needs_proof:
         return [warning("unit_requires_proof", where="type", unit=unit_of(manifest.name), reason=found.reason)]
     if not found.everywhere or (differs and manifest.name.startswith("ocf")):  # values may differ per node
@@ -142,11 +142,11 @@ def create_resource(
     else:
         manifest = manifest.with_secrets(request.secrets)
         named = with_known_nodes(view, request.properties, problems)
-        request = replace(request, properties=read_properties(manifest, named))
+        request = replace(request, properties=parse_private_properties(manifest, named))
         if refusals := secret_problems(manifest, request.secrets):
             raise Refused([*problems, *refusals])
         problems += level_problems(view, manifest.name, request.properties)
-        problems += check_properties(manifest, request.properties, sealed=later_secrets, common=_COMMON_NAMES)
+        problems += check_properties(manifest, request.properties, encrypted=later_secrets, common=_COMMON_NAMES)
         problems += singleton_problems(view, group.id, manifest) if group else []
         problems += _unit_warnings(view, manifest.name) + _outdated_code(view, request.type, manifest)
     values, faults = _read_common(request.common, manifest)
@@ -225,7 +225,7 @@ def change_resource(
     else:
         manifest = manifest.with_secrets((*spec.secrets, *request.secrets))
         named = with_known_nodes(view, request.properties, problems)
-        request = replace(request, properties=read_properties(manifest, named))
+        request = replace(request, properties=parse_private_properties(manifest, named))
         if refusals := secret_problems(manifest, request.secrets):
             raise Refused([*problems, *refusals])
         problems += level_problems(view, manifest.name, request.properties)
@@ -235,7 +235,7 @@ def change_resource(
         given = {name: value for name, value in request.properties.items() if name not in removed}
         properties = merged_properties(manifest, with_node_names(view, spec.properties), given)
         kept = {name for name in spec.secrets if secrets.get(name, "") is not None}
-        problems += check_properties(manifest, properties, sealed=kept, common=_COMMON_NAMES)
+        problems += check_properties(manifest, properties, encrypted=kept, common=_COMMON_NAMES)
         properties = with_node_numbers(view, {name: value for name, value in properties.items() if name not in secrets})
     values, faults = _read_common(request.common, manifest)
     problems += faults
@@ -429,7 +429,7 @@ def _read_common(
 
     Null requests the default. For a poll interval, so does a number with all bits set.
     """
-    values, problems = read_common(RESOURCE, given, "common")
+    values, problems = parse_common(RESOURCE, given, "common")
     defaults = type_defaults(manifest) if manifest else {}
     reset = {d.name for name, value in given.items() if value is None and (d := find_common(RESOURCE_PROPERTIES, name))}
     for name, value in defaults.items():
@@ -445,7 +445,7 @@ def spec_problems(spec: ResourceSpec, manifest: Manifest | None) -> list[Problem
     """
     problems = name_problems(spec.name, "name") + record_problems(RESOURCE, spec, RESOURCE_PROPERTIES)
     if manifest is not None:
-        problems += check_properties(manifest, spec.properties, sealed=spec.secrets)
+        problems += check_properties(manifest, spec.properties, encrypted=spec.secrets)
         problems += plaintext_secret_problems(manifest, spec, spec.name)
         actions = ("already_running_action", "embedded_failure_action")
         problems += _action_problems(manifest, {name: getattr(spec, name) for name in actions})

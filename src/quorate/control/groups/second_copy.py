@@ -13,7 +13,7 @@ from quorate.core.reasons import node_name
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, error
 from quorate.model.resources.workload import GroupSpec
-from quorate.model.shown_text import listed
+from quorate.model.shown_text import join_names
 
 
 class RunningOn(LocalValue):
@@ -31,10 +31,10 @@ def already_running_problems(
     `owners` are the possible owners of the resource.
     """
     if running_on.silent:
-        return [error("may_run_already", nodes=listed(running_on.silent))]
+        return [error("may_run_already", nodes=join_names(running_on.silent))]
     if not running_on.found_on or running_on.found_on == (_certain_owner(view, group, owners),):
         return []
-    return [error("runs_already", where="possible_owners", nodes=listed(running_on.found_on))]
+    return [error("runs_already", where="possible_owners", nodes=join_names(running_on.found_on))]
 
 
 def _certain_owner(view: ClusterView, group: GroupSpec, owners: tuple[int, ...]) -> str:

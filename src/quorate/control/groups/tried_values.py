@@ -10,9 +10,14 @@ from quorate.core.reasons import node_name
 from quorate.model.problems import Problem, error, has_errors, warning
 from quorate.model.resources.node_check import VALUES_WORK, PreflightResult
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.resource_type import Manifest, check_properties, complete_properties, read_properties
+from quorate.model.resources.resource_type import (
+    Manifest,
+    check_properties,
+    complete_properties,
+    parse_private_properties,
+)
 from quorate.model.resources.workload import ResourceSpec
-from quorate.model.shown_text import listed
+from quorate.model.shown_text import join_names
 
 
 def preflight_values(
@@ -21,7 +26,7 @@ def preflight_values(
     """Return the resulting non-secret properties for a preflight check, or None if they are invalid or unchanged."""
     previous = current.properties if current is not None else {}
     secrets = {one.name for one in manifest.properties if one.secret}
-    merged = merged_properties(manifest, previous, read_properties(manifest, given))
+    merged = merged_properties(manifest, previous, parse_private_properties(manifest, given))
     values = {name: value for name, value in merged.items() if name not in secrets}
     if (current is not None and values == previous) or has_errors(check_properties(manifest, values)):
         return None
@@ -42,12 +47,14 @@ def preflight_problems(
                 nodes_by_reason.setdefault(check.reason, []).append(node_name(view, node))
     name, override = manifest.display_name, "--ignore-agent"
     problems = [
-        error("nodes_refuse_values", where="properties", override=override, type=name, nodes=listed(nodes), reason=why)
+        error(
+            "nodes_refuse_values", where="properties", override=override, type=name, nodes=join_names(nodes), reason=why
+        )
         for why, nodes in nodes_by_reason.items()
     ]
     silent = [] if is_new else [node for node, answer in responses.items() if answer is None]
     if slow := [node_name(view, node) for node in silent if node in view.authority.up()]:
-        problems.append(error("values_tried_too_slowly", where="properties", override=override, nodes=listed(slow)))
+        problems.append(error("values_tried_too_slowly", where="properties", override=override, nodes=join_names(slow)))
     if down := [node_name(view, node) for node in silent if node not in view.authority.up()]:
-        problems.append(warning("values_not_tried", where="properties", nodes=listed(down)))
+        problems.append(warning("values_not_tried", where="properties", nodes=join_names(down)))
     return problems

@@ -22,7 +22,7 @@ from quorate.core.drills import drill_sentence
 from quorate.core.incidents.planned_moves import moves_sentence
 from quorate.core.reasons import node_name
 from quorate.model import keys
-from quorate.model.base import Damaged, LocalValue, decode
+from quorate.model.base import CorruptData, LocalValue, decode
 from quorate.model.enrolment import AuditRecord
 from quorate.model.history import (
     Difference,
@@ -35,7 +35,7 @@ from quorate.model.history import (
     unpack,
 )
 from quorate.model.problems import Problem, Refused, error, quoted
-from quorate.model.records import Snapshot
+from quorate.model.records import StoreSnapshot
 from quorate.schema.history import PastChange, PastChanges
 
 READ_TIMEOUT_S: Final = 15.0
@@ -91,11 +91,11 @@ async def read_history(context: Context) -> ChangeHistory:
     snapshot = await read_store(context, (keys.HISTORY_FLOOR,), ("spec/", keys.AUDIT, keys.PAST), READ_TIMEOUT_S)
     try:
         return _build_history(snapshot)
-    except Damaged as damaged:
+    except CorruptData as damaged:
         raise Refused([error("history_damaged", where=damaged.where, problem=damaged)]) from damaged
 
 
-def _build_history(snapshot: Snapshot) -> ChangeHistory:
+def _build_history(snapshot: StoreSnapshot) -> ChangeHistory:
     changes, values, now, floor = list[RecordedChange](), dict[str, PastValues](), dict[str, Plain](), 0
     for item in snapshot.items:
         if item.key.startswith(keys.PAST):
@@ -106,7 +106,7 @@ def _build_history(snapshot: Snapshot) -> ChangeHistory:
             kept = values.get(own, PastValues())
             try:
                 record = decode(item.value, AuditRecord, item.key)
-            except Damaged:
+            except CorruptData:
                 record = AuditRecord(at="", author="", verb="damaged", kind="record", object_id=own)
             edits = unpack(kept, keys.PAST + own)
             changes.append(RecordedChange(own, item.mod_revision, record, edits, kept.left_out))
@@ -235,7 +235,7 @@ async def list_history(context: Context, part: PageRequest, about: str, text: st
             continue
         try:
             record = decode(item.value, AuditRecord, item.key)
-        except Damaged:
+        except CorruptData:
             damaged.append(item.key)
             continue
         if about and not _is_named(names, record.object_name, record.object_id, *record.objects):
@@ -263,7 +263,7 @@ def _result(view: ClusterView, change_id: str, revision: int) -> str:
     return moves_sentence(view, moves.record) if moves is not None else ""
 
 
-def _revision_of(snapshot: Snapshot, id_or_revision: str) -> int:
+def _revision_of(snapshot: StoreSnapshot, id_or_revision: str) -> int:
     """Return the revision of a change. Raises Refused if no change has this id."""
     revision = parse_uint(id_or_revision)
     key = keys.AUDIT + id_or_revision.upper()

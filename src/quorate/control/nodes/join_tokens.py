@@ -18,7 +18,7 @@ from quorate.control.execution.names import unknown_name
 from quorate.control.execution.read_context import api_addresses, format_rfc3339
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.base import Damaged, decode, replace
+from quorate.model.base import CorruptData, decode, replace
 from quorate.model.enrolment import TokenRecord
 from quorate.model.problems import Refused, error, quoted
 from quorate.model.records import KeyValue, Unchanged, guard
@@ -122,7 +122,7 @@ def revoke_token(
 def _record(item: KeyValue) -> TokenRecord | None:
     try:
         return decode(item.value, TokenRecord, item.key)
-    except Damaged:
+    except CorruptData:
         return None
 
 

@@ -20,7 +20,7 @@ from quorate.core.membership.upgrade_order import pending_upgrade
 from quorate.core.reasons import node_name
 from quorate.model.change_id import change_id_time_s
 from quorate.model.problems import Refused, error, quoted
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 from quorate.schema.changes import Operation, OperationList, OperationVerb
 from quorate.schema.nodes import ResumeRequest
 
@@ -100,7 +100,7 @@ def cancel_operation(view: ClusterView, operation: str, change_context: ChangeCo
         verb="cancel move",
         kind="cluster",
         object_id=operation,
-        object_name=f"Cancel {counted(len(found), 'operation')}",
+        object_name=f"Cancel {pluralize(len(found), 'operation')}",
         objects=names,
     )
 

@@ -19,7 +19,7 @@ from quorate.core.fault_domains import domain_path, fault_domains
 from quorate.core.quorum.votes import failure_tolerance, majority_of
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.common_properties import NODE, fields_of, read_common
+from quorate.model.common_properties import NODE, fields_of, parse_common
 from quorate.model.fault_domains import KINDS
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
@@ -36,7 +36,7 @@ def change_node(
     """
     problems: list[Problem] = []
     node = find_node(view, name, problems)
-    values, faults = read_common(NODE, request.properties, "properties")
+    values, faults = parse_common(NODE, request.properties, "properties")
     problems += faults
     if not request.properties:
         problems.append(error("no_property_given", where="properties"))

@@ -18,7 +18,7 @@ from quorate.core.unit_control import why_stop_is_needed
 from quorate.core.unmanaged import server_problems, servers_report
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.units import unit_of
-from quorate.model.shown_text import counted, listed
+from quorate.model.shown_text import join_names, pluralize
 
 
 def expulsion_limit_problems(context: ReadContext) -> list[Problem]:
@@ -31,7 +31,7 @@ def expulsion_limit_problems(context: ReadContext) -> list[Problem]:
             "failover_suspended",
             where="cluster",
             until=format_moment(context.view, context.wall_time_s(), found.until_s) or "an operator resumes it",
-            nodes=counted(found.used, "node"),
+            nodes=pluralize(found.used, "node"),
             period=f"{found.period_s:.0f}",
             limit=found.limit,
         )
@@ -59,7 +59,7 @@ def proof_problems(view: ClusterView) -> list[Problem]:
             )
         nodes_without_proof = nodes_without_automatic_proof(view, group)
         if nodes_without_proof:
-            nodes, where = listed([node_title(view, node) for node in nodes_without_proof], "or"), f"group.{name}"
+            nodes, where = join_names([node_title(view, node) for node in nodes_without_proof], "or"), f"group.{name}"
             if required_level(view, group) == "watchdog":
                 found.append(warning("watchdog_missing", where=where, group=name, nodes=nodes))
                 found += [

@@ -24,8 +24,8 @@ from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused
 from quorate.model.resources.node_check import PATH_SAFE, NodeCheck, PreflightRequest, PreflightResult
 from quorate.model.resources.properties import PropertyForm
-from quorate.model.resources.resource_type import Manifest, ResourceClass, complete_properties, read_properties
-from quorate.model.shown_text import listed
+from quorate.model.resources.resource_type import Manifest, ResourceClass, complete_properties, parse_private_properties
+from quorate.model.shown_text import join_names
 from quorate.schema.can_run import CanRunRequest, CanRunResponse, CheckView
 
 MAX_NAMED_NODES: Final = 5
@@ -52,7 +52,7 @@ def build_preflight(context: Context, request: CanRunRequest) -> tuple[Preflight
     given = with_known_nodes(view, request.properties, problems)
     if manifest is None or problems:
         raise Refused(problems)
-    properties = complete_properties(manifest, read_properties(manifest, given))
+    properties = complete_properties(manifest, parse_private_properties(manifest, given))
     up = view.authority.up()
     targets = tuple(view.nodes[node].record for node in sorted(owners) if node in up)
     return PreflightRequest(type=manifest.name, name=request.name, properties=properties), targets
@@ -119,7 +119,7 @@ def _view(results: Mapping[str, NodeCheck], responders: _Responders) -> CheckVie
     if first.is_shared:
         what = next(iter(failed.values()), "") or first.words
     elif failed and first.code == PATH_SAFE:
-        nodes = listed(list(failed)) if len(failed) <= MAX_NAMED_NODES else f"{len(failed)} nodes"
+        nodes = join_names(list(failed)) if len(failed) <= MAX_NAMED_NODES else f"{len(failed)} nodes"
         what = f"{first.property} is not safe on {nodes}: {'; '.join(dict.fromkeys(failed.values()))}"
     elif len({check.words for check in results.values()}) > 1:  # the nodes have their own values
         shown = [(node, results[node]) for node in failed or results][:MAX_NAMED_NODES]
@@ -167,7 +167,7 @@ def _places(passed: Sequence[str], failed: Mapping[str, str], responders: _Respo
     named = [f"{node} ({reason})" if reason else node for node, reason in failed.items()]
     if len(named) > MAX_NAMED_NODES:
         named = [*named[:MAX_NAMED_NODES], f"{len(named) - MAX_NAMED_NODES} more"]
-    return f"{where}, not on {listed(named)}" if named else where
+    return f"{where}, not on {join_names(named)}" if named else where
 
 
 def _taken_addresses(context: Context, manifest: Manifest, preflight: PreflightRequest) -> list[CheckView]:

@@ -33,7 +33,7 @@ from quorate.core.explain.node import explain_node
 from quorate.core.explain.resource import explain_resource
 from quorate.core.reasons import node_name
 from quorate.model.resources.workload import GroupState
-from quorate.model.shown_text import counted, in_state, listed
+from quorate.model.shown_text import join_names, pluralize, state_phrase
 from quorate.schema.explanations import (
     CandidateView,
     ElsewhereView,
@@ -116,7 +116,7 @@ def _group_headline(
         "on_hold": "is on hold, because",
         "suspended": "is suspended, because",
         "offline": "does not run, because",
-    }.get(state, f"{in_state(state)} on {owner}, because")
+    }.get(state, f"{state_phrase(state)} on {owner}, because")
     if any(state_of_resource(view, spec) == "unable_to_stop" for spec in view.resources_of.get(group, {}).values()):
         phrase = f"is stuck on {owner}:"
     came = {"hold": "it was put on hold", "run": f"it came to {owner}"}.get(assignment.phase)
@@ -129,7 +129,7 @@ def _group_headline(
 
 
 def _some(names: Sequence[str], noun: str) -> str:
-    return listed(names) if len(names) <= MAX_HEADLINE_NAMES else counted(len(names), noun)
+    return join_names(names) if len(names) <= MAX_HEADLINE_NAMES else pluralize(len(names), noun)
 
 
 def _besides(headline: str, sentences: Iterable[str]) -> tuple[str, ...]:
@@ -166,7 +166,7 @@ def explain_resource_view(context: ReadContext, name: str) -> ResourceExplanatio
     state, assignment = state_of_resource(context.view, spec), assignment_of(context.view, spec.group)
     is_placed = assignment is not None and context.view.owner_is_up(assignment) and state != "offline"
     on = f" on {node_name(context.view, assignment.owner)}" if assignment is not None and is_placed else ""
-    headline = f"{found.resource} of group {found.group} {'runs' if state == 'online' else in_state(state)}{on}"
+    headline = f"{found.resource} of group {found.group} {'runs' if state == 'online' else state_phrase(state)}{on}"
     if found.detail:
         headline += f": {found.detail.removesuffix('.')}"
     elif state != "online" and (causes := (*found.why_so, *found.waits_for)):

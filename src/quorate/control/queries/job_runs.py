@@ -12,7 +12,7 @@ from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.problems import Refused, error
-from quorate.model.resources.group_data import group_data_in
+from quorate.model.resources.group_data import read_group_data
 from quorate.model.resources.job_runs import JobRun, JobRuns, key_of
 from quorate.model.resources.workload import ResourceSpec
 from quorate.schema.resources import JobRunList, JobRunView, RunState
@@ -21,13 +21,13 @@ TYPE_NAME = "scheduled_job"
 
 
 async def list_job_runs(context: Context, name: str) -> JobRunList:
-    """Return the recent runs of a job, newest first. Raises Refused, TemporarilyRefused or Damaged."""
+    """Return the recent runs of a job, newest first. Raises Refused, TemporarilyRefused or CorruptData."""
     view = context.view
     spec = require(find_resource, view, name)
     if spec.type != TYPE_NAME:
         raise Refused([error("resource_without_runs", where="resource", resource=view.resource_name(spec))])
     place = keys.STORED_VALUES + spec.id
-    stored = group_data_in(await read_store(context, (place,)), place).keys.get(key_of(spec.id))
+    stored = read_group_data(await read_store(context, (place,)), place).keys.get(key_of(spec.id))
     known = decode(stored.value, JobRuns, place).runs if stored is not None else ()
     shown = [_view(run, runs=run is known[-1] and _runs_now(view, spec, run)) for run in reversed(known)]
     return JobRunList(as_of=as_of(context), resource=view.resource_name(spec), runs=tuple(shown))

@@ -28,7 +28,7 @@ from quorate.core.quorum.votes import LIGHT_VOTERS
 from quorate.core.reasons import node_name
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER, ForcedQuorum
-from quorate.model.shown_text import listed
+from quorate.model.shown_text import join_names
 from quorate.schema.quorum import LossResponse, QuorumView, VoterView
 
 QUORUM_TYPES: Final = {"node_majority": 1, "node_and_disk_majority": 3, "disk_only": 3, "light_witness": 2}
@@ -119,7 +119,7 @@ def _describe_votes(view: ClusterView, now: QuorumSummary) -> tuple[str, ...]:
         needed.remove(storage)
         found.append(f"If the {storage} is lost, the groups keep running, but the cluster cannot be changed.")
     if needed:
-        found.append(f"If {listed(needed, 'or')} is lost, all groups stop.")
+        found.append(f"If {join_names(needed, 'or')} is lost, all groups stop.")
     if view.quorum_spec.model == "disk_only" and QUORUM_VOTER in now.up:
         found.append(
             "Only the quorum storage votes. If it is lost, every group goes offline, although all nodes are up."

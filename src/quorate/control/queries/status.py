@@ -87,7 +87,7 @@ from quorate.model.backup.archive import BackupStatus
 from quorate.model.common_properties import CLUSTER_PROPERTIES, values_of
 from quorate.model.problems import Problem, Severity, error, warning
 from quorate.model.resources.database_jobs import with_group
-from quorate.model.shown_text import counted, listed
+from quorate.model.shown_text import join_names, pluralize
 from quorate.schema.objects import ClusterStatus, GroupView, NetworkView, StoreView
 
 
@@ -238,10 +238,10 @@ def _replica_problems(view: ClusterView) -> list[Problem]:
                 found.append(warning("replica_fails", where=where, resource=name, node=node, why=why))
         for text, names in backup_problems(view, spec.group).items():
             why = with_group(text, group)
-            found.append(warning("database_backup_problem", where=where, group=group, nodes=listed(names), why=why))
+            found.append(warning("database_backup_problem", where=where, group=group, nodes=join_names(names), why=why))
         if pending := pending_changes(view, spec):
-            nodes = listed([node_name(view, node) for node in pending])
-            changes = listed(sorted({change for one in pending.values() for change in one}))
+            nodes = join_names([node_name(view, node) for node in pending])
+            changes = join_names(sorted({change for one in pending.values() for change in one}))
             found.append(
                 warning("restart_pending", where=where, resource=name, group=group, nodes=nodes, changes=changes)
             )
@@ -283,11 +283,11 @@ def _forecast_problems(view: ClusterView, wall_s: float) -> list[Problem]:
         for group in groups:
             own = view.groups[group].record.name
             if copying := [node_name(view, one) for one in catching_up_nodes(view, group)]:
-                found.append(warning("replicas_not_ready", where=f"group.{own}", group=own, nodes=listed(copying)))
+                found.append(warning("replicas_not_ready", where=f"group.{own}", group=own, nodes=join_names(copying)))
             else:
                 stuck.append(own)
         if stuck:
-            name, named = node_name(view, node), listed(sorted(stuck), "or")
+            name, named = node_name(view, node), join_names(sorted(stuck), "or")
             found.append(warning("no_failover_target", where=f"node.{name}", node=name, groups=named))
     return list(dict.fromkeys(found))
 
@@ -365,7 +365,7 @@ def _quarantine_problem(view: ClusterView, node: int, kept_out: Quarantine, wall
     name, until, times = (
         node_name(view, node),
         format_moment(view, wall_s, kept_out.until_s),
-        counted(kept_out.failures, "time"),
+        pluralize(kept_out.failures, "time"),
     )
     where, steps = f"node.{name}", "; ".join(steps_to_bring_node_up(view, node, wall_s))
     if overrides_quarantine(view, node, wall_s):

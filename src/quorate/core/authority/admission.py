@@ -17,7 +17,7 @@ from quorate.core.authority.step_context import Outcome, Responded, StepContext,
 from quorate.model import keys
 from quorate.model.base import MutableState
 from quorate.model.membership import JoinRequest, MemberRecord
-from quorate.model.records import Absent, Committed, Delete, Guard, Unchanged
+from quorate.model.records import Absent, CommitResult, Delete, Guard, Unchanged
 
 
 class Candidate(MutableState):
@@ -151,6 +151,6 @@ class Admissions:
         for candidate in self.candidates.values():
             if candidate.peer.node != node:
                 continue
-            if isinstance(outcome, Responded) and isinstance(outcome.result, Committed):
+            if isinstance(outcome, Responded) and isinstance(outcome.result, CommitResult):
                 candidate.unsettled = None
                 candidate.counting, candidate.order_serial = False, 0

@@ -12,9 +12,9 @@ from collections.abc import Iterable
 from typing import Generic, TypeVar
 
 from quorate.model import keys
-from quorate.model.base import Damaged, LocalValue, decode
+from quorate.model.base import CorruptData, LocalValue, decode
 from quorate.model.membership import CoordinatorRecord, JoinRequest, MemberRecord, Proof
-from quorate.model.records import Change, Guard, KeyValue, Position, Unchanged
+from quorate.model.records import Guard, KeyValue, Position, Unchanged, WatchEvent
 from quorate.model.topology import PathsStatus
 
 T = TypeVar("T")
@@ -73,7 +73,7 @@ class AuthorityView:
             self.update_key(item.key, item.value, item.mod_revision)
         self.position = position
 
-    def apply(self, position: Position, changes: Iterable[Change]) -> None:
+    def apply(self, position: Position, changes: Iterable[WatchEvent]) -> None:
         """Apply watch events, which are complete up to `position`."""
         for change in changes:
             self.update_key(change.key, change.value, change.mod_revision)
@@ -87,7 +87,7 @@ class AuthorityView:
         try:
             self._store(key, value, revision)
             self.corrupt.pop(key, None)
-        except (Damaged, ValueError) as error:
+        except (CorruptData, ValueError) as error:
             self.corrupt[key] = str(error)
 
     def _store(self, key: str, value: bytes | None, revision: int) -> None:

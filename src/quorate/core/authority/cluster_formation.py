@@ -27,7 +27,7 @@ from quorate.core.authority.step_context import (
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord, Proof, SuspicionRecord
-from quorate.model.records import Absent, Committed, Delete, Guard, Unchanged, Write
+from quorate.model.records import Absent, CommitResult, Delete, Guard, Unchanged, Write
 
 
 class Formation:
@@ -285,7 +285,7 @@ class Formation:
         renew its lease by reading its record (rule 5).
         """
         match outcome:
-            case Responded(result=Committed() as result) if isinstance(purpose, purposes.SuspectBeforeForming):
+            case Responded(result=CommitResult() as result) if isinstance(purpose, purposes.SuspectBeforeForming):
                 if (
                     result.succeeded
                     and self._suspected is not None

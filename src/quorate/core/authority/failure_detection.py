@@ -27,7 +27,7 @@ from quorate.core.authority.step_context import (
 from quorate.model import keys
 from quorate.model.base import MutableState, replace
 from quorate.model.membership import MemberRecord, Proof, SuspicionRecord
-from quorate.model.records import Committed, Guard, Put, Unchanged
+from quorate.model.records import CommitResult, Guard, Put, Unchanged
 
 BACKOFF_AFTER_CLEARING_WAITS = 1.0
 """How long a silent peer is not suspected again after it cleared a suspicion, in declaration waits (rule 7).
@@ -382,7 +382,7 @@ class Suspicions:
             if suspicion.peer.node != purpose.node:
                 continue
             match outcome:
-                case Responded(result=Committed() as result):
+                case Responded(result=CommitResult() as result):
                     if isinstance(purpose, purposes.Suspect):
                         if result.succeeded:
                             self._start_wait(suspicion, result, now)
@@ -395,7 +395,7 @@ class Suspicions:
                     pass  # even if this transaction did not commit, an earlier one still may
 
     @staticmethod
-    def _start_wait(suspicion: Suspicion, result: Committed, now: float) -> None:
+    def _start_wait(suspicion: Suspicion, result: CommitResult, now: float) -> None:
         """Start the wait before the peer is declared down, now that the store has confirmed the suspicion.
 
         An earlier start is unsafe: until the suspicion is recorded, the peer can renew its lease by reading its record

@@ -23,7 +23,7 @@ from quorate.core.authority.timings import LeaseTimes
 from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.membership import MemberRecord
-from quorate.model.records import Committed, Put, Unchanged
+from quorate.model.records import CommitResult, Put, Unchanged
 
 
 class LeaseChange:
@@ -73,7 +73,7 @@ class LeaseChange:
     def handle_outcome(self, request: Request, outcome: Outcome, incarnation: str) -> None:
         """Use the times that the store has confirmed. No earlier write of this node can commit any more."""
         match request, outcome:
-            case CommitRequest(writes=(Put(value=value),)), Responded(result=Committed(succeeded=True)):
+            case CommitRequest(writes=(Put(value=value),)), Responded(result=CommitResult(succeeded=True)):
                 written = decode(value, MemberRecord)
                 if written.incarnation == incarnation:
                     self.in_use = lease_times_of(written, self.in_use)

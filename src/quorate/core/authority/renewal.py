@@ -14,7 +14,7 @@ from quorate.core.authority.step_context import ReadRequest, Request, Responded,
 from quorate.model import keys
 from quorate.model.base import decode, replace
 from quorate.model.membership import CoordinatorRecord, MemberRecord
-from quorate.model.records import Committed, Delete, Put, Snapshot, Unchanged
+from quorate.model.records import CommitResult, Delete, Put, StoreSnapshot, Unchanged
 
 
 def renew(context: StepContext, *, leads: bool, proved_at: float) -> None:
@@ -54,12 +54,12 @@ def _unsuspected(record: MemberRecord) -> MemberRecord:
     return replace(record, suspicion=None)
 
 
-def apply_response(request: Request, result: Snapshot | Committed, view: AuthorityView) -> None:
+def apply_response(request: Request, result: StoreSnapshot | CommitResult, view: AuthorityView) -> None:
     """Apply the records in a store response to the view.
 
     Newer records in the view stay, so that a late response cannot bring back an older state (rule 9).
     """
-    if isinstance(result, Snapshot):
+    if isinstance(result, StoreSnapshot):
         for item in result.items:
             view.update_key(item.key, item.value, item.mod_revision)
     elif not result.succeeded:
@@ -82,14 +82,14 @@ def renewal_from(node: int, incarnation: str, request: Request, outcome: Respond
     """
     key = keys.member(node)
     match outcome.result:
-        case Committed(succeeded=succeeded):
+        case CommitResult(succeeded=succeeded):
             if not succeeded or isinstance(request, ReadRequest):
                 return None
             written = [w for w in request.writes if isinstance(w, Put) and w.key == key]
             if not written:
                 return None
             return Renewal(decode(written[0].value, MemberRecord, key).incarnation, 0, outcome.sent_at)
-        case Snapshot() as snapshot:
+        case StoreSnapshot() as snapshot:
             mine, lead = snapshot.get(key), snapshot.get(keys.COORDINATOR)
             if mine is None:
                 return None

@@ -16,7 +16,7 @@ from quorate.core.authority.timings import LeaseTimes, Timings
 from quorate.model import keys
 from quorate.model.base import LocalValue, MutableState, encode, replace
 from quorate.model.membership import Attestation, CoordinatorRecord, JoinRequest, MemberRecord
-from quorate.model.records import Committed, Guard, Put, Snapshot, Unchanged, Write
+from quorate.model.records import CommitResult, Guard, Put, StoreSnapshot, Unchanged, Write
 
 Timed = TypeVar("Timed", MemberRecord, JoinRequest)
 
@@ -43,7 +43,7 @@ class Responded(LocalValue):
     """Outcome of a request: the store responded."""
 
     sent_at: float
-    result: Snapshot | Committed
+    result: StoreSnapshot | CommitResult
 
 
 class NotExecuted(LocalValue):

@@ -15,7 +15,7 @@ from quorate.core.placement.replicas import (
 from quorate.core.reasons import node_name, node_title
 from quorate.model.base import LocalValue
 from quorate.model.resources.workload import ResourceSpec
-from quorate.model.shown_text import counted, listed
+from quorate.model.shown_text import join_names, pluralize
 
 
 class BlockedCommits(LocalValue, kw_only=True):
@@ -63,11 +63,11 @@ def blocked_commits(view: ClusterView, spec: ResourceSpec) -> BlockedCommits | N
     steps = [f"start {node_title(view, node)}" for node in absent if node not in up]
     if coming := [node_name(view, node) for node in absent if node in up]:
         group = shlex.quote(view.groups[spec.group].record.name)
-        steps.append(f"wait for {listed(coming, 'or')} to catch up: quorate replica list {group}")
+        steps.append(f"wait for {join_names(coming, 'or')} to catch up: quorate replica list {group}")
     resource = shlex.quote(view.resource_name(spec))
     lower = f"allow commits with fewer replicas: quorate resource set {resource} required_standbys={len(counting)}"
     following = f"only {len(counting)}" if counting else "none"
     return BlockedCommits(
-        why=f"they need {counted(spec.required_standbys, 'replica')} (required_standbys), and have {following}",
+        why=f"they need {pluralize(spec.required_standbys, 'replica')} (required_standbys), and have {following}",
         steps=(*steps, f"or {lower}" if steps else lower),
     )

@@ -13,7 +13,7 @@ from quorate.core.reasons import format_reason, node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.copies import instance_id
 from quorate.model.resources.workload import GroupSpec, Reason, ResourceStatus, should_be_online, wants_online
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 
 
 class NodeInstance(LocalValue):
@@ -40,7 +40,7 @@ class CloneSummary(LocalValue):
     def place(self) -> str:
         """Where the group works, such as "2 of 3 nodes"."""
         count = len(self.working)
-        return counted(count, "node") if count >= self.wanted else f"{count} of {counted(self.wanted, 'node')}"
+        return pluralize(count, "node") if count >= self.wanted else f"{count} of {pluralize(self.wanted, 'node')}"
 
 
 def describe_instances(view: ClusterView, group: GroupSpec, wall_s: float = 0.0) -> CloneSummary:
@@ -67,7 +67,7 @@ def describe_instances(view: ClusterView, group: GroupSpec, wall_s: float = 0.0)
             nodes.append(NodeInstance(node, "", format_reason(view, found), is_missing))
         else:
             general = next((format_reason(view, one) for one in waits if not one.node), "an instance is about to start")
-            why = general if is_short else f"{counted(group.copies, 'other node')} have the instances"
+            why = general if is_short else f"{pluralize(group.copies, 'other node')} have the instances"
             nodes.append(NodeInstance(node, "", why, is_missing=False))
     return CloneSummary(tuple(working), min(group.copies, possible), tuple(nodes))
 

@@ -55,7 +55,7 @@ from quorate.model.resources.workload import (
     should_be_online,
     wants_online,
 )
-from quorate.model.shown_text import counted, time_span, times
+from quorate.model.shown_text import pluralize, time_span, times
 
 MAX_INSTANCES_EXPLAINED = 3
 """The maximum number of broken instances for which the explanation of a cloned group gives remedies."""
@@ -508,7 +508,7 @@ def _resource_text(view: ClusterView, name: str, resource: str, group: str, stat
         return f"the owner has not reported the state of resource {name} yet"
     text = f"resource {name} {resource_state_text(state.state)}"
     if state.completed_restarts:
-        text += f" after {counted(state.completed_restarts, 'restart')}"
+        text += f" after {pluralize(state.completed_restarts, 'restart')}"
     if detail := state.detail or (state.last_failure if state.restarts else ""):
         text += f": {detail.removesuffix('.')}"
     missing = missing_providers(
@@ -542,7 +542,7 @@ def _explain_failover_limit(
     elif left_s > 0 and placement.best is not None:
         when = f"it tries the next node in {time_span(left_s)}" if left_s < math.inf else "it does not move again"
         if set(recent) <= set(assignment.failed_starts):
-            sentences.append(f"{when}: it could not start in {counted(len(recent) + 1, 'attempt')}")
+            sentences.append(f"{when}: it could not start in {pluralize(len(recent) + 1, 'attempt')}")
             resource_steps[sentences[-1]] = ()
         else:
             period = f" within {group.failover_period_h} h" if group.failover_period_h else ""

@@ -23,7 +23,7 @@ from quorate.core.reasons import format_reason, node_name, proof_sentence
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.copies import instance_id
 from quorate.model.resources.workload import Assignment, GroupSpec
-from quorate.model.shown_text import listed, times
+from quorate.model.shown_text import join_names, times
 
 
 class HostedGroup(LocalValue):
@@ -122,7 +122,7 @@ def _leaving_delay(
             for r, f in (status.resources.items() if status is not None else ())
             if r in members and f.state in {"online", "starting", "stopping", "unable_to_stop"}
         ]
-        still = f", but {listed(sorted(up))} {'has' if len(up) == 1 else 'have'} not stopped yet" if up else ""
+        still = f", but {join_names(sorted(up))} {'has' if len(up) == 1 else 'have'} not stopped yet" if up else ""
         return f"is moving to {node_name(view, current.to)}{still}"
     next_decisions = next_decisions_of(placement_state, spec, decision_time)
     own = placement_state.barred.get(current.owner)

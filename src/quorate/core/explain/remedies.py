@@ -28,7 +28,7 @@ from quorate.model.messages.message import with_kind
 from quorate.model.quorum.configuration import MEMBER_MODELS, QUORUM_VOTER
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupSpec, Reason
-from quorate.model.shown_text import listed
+from quorate.model.shown_text import join_names
 
 
 def is_admission_refused(view: ClusterView, node: int, wall_s: float) -> bool:
@@ -248,5 +248,5 @@ def _wait_for_vote(who: str) -> str:
 
 
 def _names(view: ClusterView, voters: list[int]) -> str:
-    names = listed([voter_name(view, voter) for voter in voters])
+    names = join_names([voter_name(view, voter) for voter in voters])
     return with_kind(names) if len(voters) == 1 else f"nodes {names}"

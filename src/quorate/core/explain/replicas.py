@@ -23,13 +23,13 @@ from quorate.model.resources.replication import (
     AGENT_TYPES,
     NO_DETAILS,
     BackupTimes,
+    CommitQuorum,
     Lag,
     ReplicaRole,
     ReplicationRecord,
-    Setting,
 )
 from quorate.model.resources.workload import Assignment, ResourceSpec
-from quorate.model.shown_text import listed
+from quorate.model.shown_text import join_names
 
 
 class ReplicaDescription(LocalValue, kw_only=True):
@@ -169,7 +169,7 @@ def _role(
     return "complete" if all(node in one.setting.members for one in record.durability) else "catching_up"
 
 
-def _acknowledged(view: ClusterView, spec: ResourceSpec, current: Assignment, setting: Setting) -> str:
+def _acknowledged(view: ClusterView, spec: ResourceSpec, current: Assignment, setting: CommitQuorum) -> str:
     if current.phase == "choose":
         return "the cluster is choosing a primary, so no change is accepted"
     if spec.type.startswith(AGENT_TYPES):
@@ -182,7 +182,7 @@ def _acknowledged(view: ClusterView, spec: ResourceSpec, current: Assignment, se
     if not spec.keeps_acknowledged_changes:
         return f"{owner} acknowledges changes before the other nodes have them"
     names = [node_name(view, node) for node in setting.members]
-    others = listed(names) if len(names) == setting.copies else f"{setting.copies} of {', '.join(names)}"
+    others = join_names(names) if len(names) == setting.copies else f"{setting.copies} of {', '.join(names)}"
     promise = f"each change is on {owner} and on {others} before it is acknowledged"
     problem = dict(failing_replicas(view, spec)).get(current.owner)
     return f"{promise}, but the primary has a problem: {problem}" if problem else promise

@@ -27,7 +27,7 @@ from quorate.model.resources.workload import (
     ResourceStatus,
     should_be_online,
 )
-from quorate.model.shown_text import counted, time_span, times
+from quorate.model.shown_text import pluralize, time_span, times
 
 
 class ResourceExplanation(LocalValue):
@@ -259,7 +259,7 @@ def _failures(view: ClusterView, resource: ResourceSpec, shown_error: str) -> li
         if state is None or not (state.failures or state.last_failure):
             continue
         is_counted = state.failures and report.clear_failures == view.intent(resource.group).clear_failures
-        count = counted(state.failures, "failure") + stay if is_counted else "earlier failures"
+        count = pluralize(state.failures, "failure") + stay if is_counted else "earlier failures"
         error = ", with the same error" if state.last_failure == shown_error else f", last error: {state.last_failure}"
         sentences.append(f"{count} on {node_name(view, node)}{error if state.last_failure else ''}")
         shown_error = state.last_failure or shown_error

@@ -54,7 +54,11 @@ def failover_delays(view: ClusterView, chosen: NewPrimary) -> Iterator[Reason]:
     """Yield what clients would wait for, before and after this choice is written."""
     spec, record = view.resources[chosen.resource].record, view.replication[chosen.resource].record
     statuses = replica_statuses(view, spec.id)
-    quick = {node: () for node, status in statuses.items() if status.counts and not is_far_behind(view, spec, node)}
+    quick = {
+        node: ()
+        for node, status in statuses.items()
+        if status.has_reliable_position and not is_far_behind(view, spec, node)
+    }
     for node in sorted({node for one in missing_reports(record, quick) for node in one.nodes} & statuses.keys()):
         lag = lag_of(view, spec, node)
         if is_far_behind(view, spec, node):

@@ -30,7 +30,7 @@ from quorate.model import keys
 from quorate.model.base import LocalValue, Value, encode, replace
 from quorate.model.base import replace as altered
 from quorate.model.membership import MemberRecord, Proof
-from quorate.model.records import Change, Position
+from quorate.model.records import Position, WatchEvent
 from quorate.model.resources.workload import Assignment, Reason, is_as_desired, should_be_online
 
 StepKind = Literal["place", "move", "hold", "stay", "stop", "start"]
@@ -348,6 +348,6 @@ class _Simulation:
 
     def _write(self, records: Iterable[tuple[str, Value | None]]) -> None:
         revision = self.view.position.revision + 1
-        made = [Change(key, None if value is None else encode(value), revision) for key, value in records]
+        made = [WatchEvent(key, None if value is None else encode(value), revision) for key, value in records]
         if made:
             self.view.apply(Position(self.view.position.generation, revision), made)

@@ -11,7 +11,7 @@ from quorate.core.group_run.commands import Command, ForceOffline
 from quorate.core.group_run.order import ResourceOrder
 from quorate.core.group_run.resource_run import ResourceRun
 from quorate.model.resources.workload import STOPPED_STATES, GroupIntent, Reason, ResourceSpec
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 
 EMBEDDED_FAILURE_WINDOW_S: Final = 3600.0
 """A second embedded failure within this many seconds is final, and gets no restart (behaviours 03 §14.3)."""
@@ -113,7 +113,7 @@ def failover_reason(
         if run.state == "cannot_here":
             return Reason(code="cannot_come_online_here", subject=spec.name, detail=run.detail)
         restarts = len(run.counts.restarts)
-        detail = f"{run.detail} (after {counted(restarts, 'restart')})" if restarts else run.detail
+        detail = f"{run.detail} (after {pluralize(restarts, 'restart')})" if restarts else run.detail
         return Reason(code="resource_failed_for_good", subject=spec.name, detail=detail)
     return None
 

@@ -14,7 +14,7 @@ from quorate.model.incident import Incident, IncidentCause, IncidentEntry, Incid
 from quorate.model.lapses import Resumption
 from quorate.model.messages.events import STEPS
 from quorate.model.messages.message import filled
-from quorate.model.shown_text import counted, listed
+from quorate.model.shown_text import join_names, pluralize
 
 MAX_DETAILED_GROUPS = 20
 """With more groups than this, an incident's timeline has only the first and the last entry of each kind of step."""
@@ -90,7 +90,7 @@ def _online_on(view: ClusterView, online: list[AffectedGroup]) -> str:
     if len(online) > MAX_NAMED_GROUPS:
         return f"{_groups(online)} are online on {_nodes(view, list(by_node))}"
     (node, first), *others = by_node.items()
-    return listed(
+    return join_names(
         [
             f"{_groups(first)} {'is' if len(first) == 1 else 'are'} online on {node_title(view, node)}",
             *(f"{_groups(groups)} on {node_title(view, other)}" for other, groups in others),
@@ -101,7 +101,7 @@ def _online_on(view: ClusterView, online: list[AffectedGroup]) -> str:
 def _groups(affected_groups: list[AffectedGroup]) -> str:
     if len(affected_groups) > MAX_NAMED_GROUPS:
         return f"{len(affected_groups)} groups"
-    return ("group " if len(affected_groups) == 1 else "groups ") + listed([one.name for one in affected_groups])
+    return ("group " if len(affected_groups) == 1 else "groups ") + join_names([one.name for one in affected_groups])
 
 
 GROUPS_KEPT = 500
@@ -219,7 +219,7 @@ class OpenIncident:
         others = [one for group, one in self.affected_groups.items() if group not in frozen]
         outcomes = describe_outcomes(view, others, self.began_s)
         if frozen:
-            suspended = f"{counted(len(frozen), 'group')} {'was' if len(frozen) == 1 else 'were'} suspended"
+            suspended = f"{pluralize(len(frozen), 'group')} {'was' if len(frozen) == 1 else 'were'} suspended"
             outcomes.insert(0, f"{suspended} and resumed" if others else f"{suspended}, none was restarted")
         return "; ".join((self._cause(view), *(outcomes or ["no group was affected"])))
 
@@ -240,5 +240,5 @@ def _nodes(view: ClusterView, nodes: list[int]) -> str:
     return (
         node_title(view, nodes[0])
         if len(nodes) == 1
-        else f"nodes {listed([node_name(view, n) for n in sorted(nodes)])}"
+        else f"nodes {join_names([node_name(view, n) for n in sorted(nodes)])}"
     )

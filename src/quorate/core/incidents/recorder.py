@@ -38,7 +38,7 @@ from quorate.model.lapses import Resumption
 from quorate.model.membership import MemberRecord
 from quorate.model.resources.copies import AT
 from quorate.model.resources.workload import FAILED_STATES, Assignment, GroupStatus, ResourceStatus, wants_online
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 
 MAX_OPEN_S = 1800.0
 """After this time (seconds) an incident is closed even if some of its groups are not settled."""
@@ -253,7 +253,7 @@ class IncidentRecorder:
         made.waits_until_s = now_s + REPORT_WAIT_S + min(resumption.suspended_ms / 1000, MAX_SUSPICION_DELAY_S)
         name = node_name(view, node)
         made.timeline.add(lapsed_s, name, "suspends")
-        going_on = f", and lets {counted(len(resumption.frozen), 'group')} resume" if resumption.frozen else ""
+        going_on = f", and lets {pluralize(len(resumption.frozen), 'group')} resume" if resumption.frozen else ""
         made.timeline.add(resumed_s, name, "resumes", frozen=going_on)
         made.add_kills(view, node, resumption, lapsed_s)
         for group in (*resumption.frozen, *resumption.killed):

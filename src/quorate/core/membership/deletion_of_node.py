@@ -16,7 +16,7 @@ from quorate.model.base import encode, replace
 from quorate.model.nodes import EvictedNode, Eviction, NodeSpec
 from quorate.model.records import Delete, Guard, Put, Write, guard
 from quorate.model.resources.node_values import node_of
-from quorate.model.shared_keys import next_replacement
+from quorate.model.shared_keys import next_rotation
 
 MAX_CLEANUP_WRITES: Final = 500
 MAX_CLEANUP_BYTES: Final = 512 << 10
@@ -83,5 +83,5 @@ def node_deletion_writes(view: ClusterView, spec: NodeSpec, evicted: EvictedNode
         Delete(keys.join(node)),
         Delete(f"{keys.NODE_FAILURES}{node}"),
         Delete(keys.fencing(node)),
-        Put(keys.KEY_CHANGE, encode(next_replacement(begun.record if begun is not None else None))),
+        Put(keys.KEY_CHANGE, encode(next_rotation(begun.record if begun is not None else None))),
     ]

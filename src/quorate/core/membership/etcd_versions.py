@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.versions import software_of
-from quorate.model.etcd_versions import EtcdVersions, numbers, unsafe_step
+from quorate.model.etcd_versions import EtcdVersions, check_etcd_upgrade, numbers
 from quorate.model.problems import Problem, error
 
 
@@ -25,7 +25,7 @@ def etcd_versions(view: ClusterView) -> EtcdVersions:
 
 def version_change_problems(known: EtcdVersions, machine: str, offered: str) -> list[Problem]:
     """Return a problem if a member on this machine must not start with the version `offered`."""
-    step = unsafe_step(known, offered)
+    step = check_etcd_upgrade(known, offered)
     if step is None:
         return []
     steps = f"install etcd {step.install} on {machine}"

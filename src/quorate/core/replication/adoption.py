@@ -63,7 +63,7 @@ def adoption_step(
     wanted, done = adoption_number(record.data), adoption_number(status.data)
     if done < wanted:
         return Adopt(adoption=wanted, number=number)
-    if done > wanted or not status.counts or reported is None or not reported.is_intact(status.data):
+    if done > wanted or not status.has_reliable_position or reported is None or not reported.is_intact(status.data):
         return None
     generation = 1 + max(record.generation, used_generation, *status.position[:1])
     return replace(record, data=status.data, generation=generation, adoption=None)

@@ -32,7 +32,10 @@ def reported_positions(
     return {
         node: status.position
         for node, status in statuses.items()
-        if status.number == number and status.data == record.data and status.counts and node not in record.incomplete
+        if status.number == number
+        and status.data == record.data
+        and status.has_reliable_position
+        and node not in record.incomplete
     }
 
 

@@ -10,13 +10,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.replication import DurabilityRecord, Position, ReplicationRecord, Setting
+from quorate.model.resources.replication import CommitQuorum, DurabilityRecord, Position, ReplicationRecord
 
 
 class ActiveSetting(LocalValue, kw_only=True):
     """The synchronous replication setting with which the primary acknowledges changes now."""
 
-    setting: Setting
+    setting: CommitQuorum
     since: Position
     """The position of the primary when this setting took effect. Later changes are acknowledged by this setting."""
 
@@ -28,7 +28,7 @@ class PendingSetting(LocalValue, kw_only=True):
     setting sent is unknown. Then `setting` is None.
     """
 
-    setting: Setting | None = None
+    setting: CommitQuorum | None = None
 
 
 class WriteRecord(LocalValue, kw_only=True):
@@ -40,7 +40,7 @@ class WriteRecord(LocalValue, kw_only=True):
 class UseSetting(LocalValue, kw_only=True):
     """Next step: apply this synchronous replication setting on the primary."""
 
-    setting: Setting
+    setting: CommitQuorum
 
 
 class DurabilityPolicy(LocalValue, kw_only=True):
@@ -59,10 +59,10 @@ class DurabilityPolicy(LocalValue, kw_only=True):
         """Return those of these nodes that can be synchronous standbys."""
         return frozenset(nodes) - self.asynchronous - self.never_primary
 
-    def setting(self, nodes: Iterable[int]) -> Setting:
+    def setting(self, nodes: Iterable[int]) -> CommitQuorum:
         """Return the setting for a primary that relies on these replicas."""
         members = tuple(sorted(self.eligible(nodes)))
-        return Setting(members=members, copies=max(self.required, min(self.synchronous, len(members))))
+        return CommitQuorum(members=members, copies=max(self.required, min(self.synchronous, len(members))))
 
 
 def record_for_start(

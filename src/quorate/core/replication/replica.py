@@ -9,12 +9,12 @@ from quorate.core.replication.durability import ActiveSetting
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.replication import (
     NO_DETAILS,
+    CommitQuorum,
     Position,
     ReplicaDetails,
     ReplicaRequest,
     ReplicaStatus,
     ReplicationRecord,
-    Setting,
 )
 from quorate.model.resources.workload import Assignment
 
@@ -109,7 +109,7 @@ class Promotion(LocalValue, kw_only=True):
     """The parameters for promoting a replica to primary."""
 
     generation: int
-    setting: Setting
+    setting: CommitQuorum
     reached: Position = ()
     """The highest position that the replica has reported. Its data can have been replaced since the last report."""
 

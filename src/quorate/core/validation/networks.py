@@ -16,7 +16,7 @@ from quorate.core.authority.timings import PROFILES
 from quorate.core.validation.measurements import Measurements, check_result, join_names, where_of
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Severity, error, warning
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 from quorate.schema.validation import MachineAddress, MachineFacts, MeasuredPath, ValidationCheck
 
 MAX_PACKET_LOSS: Final = 0.02
@@ -62,7 +62,7 @@ def check_networks(measured: Measurements) -> ValidationCheck:
     longest = f"; the longest round trip is {max(trips) / 1000:.2f} ms" if trips else ""
     networks = f": {', '.join(working)}" if working else ""
     return check_result(
-        "networks", f"{counted(len(working), 'network')} between the machines{networks}{longest}", problems
+        "networks", f"{pluralize(len(working), 'network')} between the machines{networks}{longest}", problems
     )
 
 

@@ -7,7 +7,7 @@ from typing import Final
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.core.validation.measurements import Measurements, check_result, join_names
 from quorate.model.problems import warning
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 from quorate.schema.validation import ValidationCheck
 
 SAME_SITE_US: Final = 1000
@@ -27,7 +27,7 @@ def check_quorum(measured: Measurements) -> ValidationCheck:
     if len(sites) == 2:
         one, other = (join_names(site) for site in sites)
         problems.append(warning("validation_two_sites", one=one, other=other))
-    survives = counted((machines - 1) // 2, "machine")
+    survives = pluralize((machines - 1) // 2, "machine")
     return check_result("quorum", f"a cluster of {machines} machines survives the loss of {survives} at once", problems)
 
 
@@ -36,7 +36,7 @@ def _check_new_votes(measured: Measurements) -> ValidationCheck:
     votes = max(measured.votes, min(measured.votes + len(measured.joining), MAX_VOTERS))
     problems = [warning("validation_two_machines")] if votes == 2 else []
     now, later = ((count - 1) // 2 for count in (measured.votes, votes))
-    names, has = join_names(measured.joining), counted(votes, "vote")
+    names, has = join_names(measured.joining), pluralize(votes, "vote")
     found = f"with {names}, the cluster has {has} and survives the loss of {later} of them at once (now: {now})"
     return check_result("quorum", found, problems)
 
@@ -60,5 +60,5 @@ def check_configuration(measured: Measurements) -> ValidationCheck:
     if not measured.cluster:
         found = "the machines do not belong to a cluster yet"
         return ValidationCheck(area="configuration", result="not_applicable", found=found)
-    count = counted(len(measured.cluster_problems), "problem")
+    count = pluralize(len(measured.cluster_problems), "problem")
     return check_result("configuration", f"cluster {measured.cluster} has {count}", measured.cluster_problems)

@@ -10,7 +10,7 @@ from typing import Final
 from quorate.core.validation.measurements import Measurements, check_result, join_names, where_of
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 from quorate.schema.validation import MachineFacts, ValidationCheck
 
 _STEPS: Final = {
@@ -51,7 +51,7 @@ def check_reachability(measured: Measurements) -> ValidationCheck:
     ]
     problems += [replace(one, where=where_of(machine)) for machine, why in measured.joining.items() for one in why]
     total = len(measured.machines) + len(measured.silent)
-    found = f"{len(measured.machines)} of {counted(total, 'machine')} responded"
+    found = f"{len(measured.machines)} of {pluralize(total, 'machine')} responded"
     if asked := measured.joining.keys() & measured.machines.keys():
         accepted = join_names(machine for machine in asked if not measured.joining[machine])
         found += f"; cluster {measured.cluster} would accept {accepted or 'no new machine'}"

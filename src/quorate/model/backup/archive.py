@@ -13,7 +13,7 @@ BACKUP_FORMAT: Final = 1
 """Version of the archive format. It is incremented if an older release would misread an archive."""
 
 
-class PassPhraseForm(Value, frozen=True, kw_only=True):
+class ScryptParameters(Value, frozen=True, kw_only=True):
     """The scrypt parameters for deriving a key from a passphrase."""
 
     salt: bytes
@@ -44,7 +44,7 @@ class BackupManifest(Value, frozen=True, kw_only=True):
     """The size of the file with the entries."""
     sha256: str
     """The checksum of the file with the entries."""
-    pass_phrase: PassPhraseForm | None = None
+    pass_phrase: ScryptParameters | None = None
     """The parameters for the key that encrypts the secrets. If it is None, the backup contains no secrets."""
     missing_secrets: tuple[str, ...] = ()
     """Descriptions of the secrets that the backup does not contain. They must be set again after a restore."""
@@ -53,7 +53,7 @@ class BackupManifest(Value, frozen=True, kw_only=True):
 class BackupRequest(Value, frozen=True, kw_only=True):
     """A backup request, which says how to treat secrets. The passphrase itself is never sent."""
 
-    pass_phrase: PassPhraseForm | None = None
+    pass_phrase: ScryptParameters | None = None
     """The parameters with which `key` was derived from the passphrase. None: the backup has no secrets."""
     key: str = ""
 

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import zlib
 
-from quorate.model.base import Damaged
+from quorate.model.base import CorruptData
 
 
 def decompress(data: bytes, max_bytes: int, where: str) -> bytes:
-    """Decompress zlib data. Raise Damaged if they are truncated, corrupt or expand beyond `max_bytes`."""
+    """Decompress zlib data. Raise CorruptData if they are truncated, corrupt or expand beyond `max_bytes`."""
     unpacking = zlib.decompressobj()
     try:
         plain = unpacking.decompress(data, max_bytes + 1)
     except zlib.error as problem:
-        raise Damaged(where, str(problem)) from problem
+        raise CorruptData(where, str(problem)) from problem
     if len(plain) > max_bytes:
-        raise Damaged(where, f"the data are larger than {max_bytes} bytes")
+        raise CorruptData(where, f"the data are larger than {max_bytes} bytes")
     if not unpacking.eof:
-        raise Damaged(where, "the data are incomplete")
+        raise CorruptData(where, "the data are incomplete")
     return plain

@@ -9,13 +9,13 @@ from quorate.model.common_properties.defining import PropertyClass
 from quorate.model.common_properties.groups import GROUP, GROUP_PROPERTIES, SET
 from quorate.model.common_properties.networks import INTERFACE, INTERFACE_PROPERTIES, NETWORK, NETWORK_PROPERTIES
 from quorate.model.common_properties.nodes import NODE, NODE_PROPERTIES
-from quorate.model.common_properties.reading import fields_of, find_common, read_common, record_problems, values_of
+from quorate.model.common_properties.reading import fields_of, find_common, parse_common, record_problems, values_of
 from quorate.model.common_properties.resources import RESOURCE, RESOURCE_PROPERTIES, RESOURCE_TYPE
 
 __all__ = [
     "CLASSES", "CLUSTER", "CLUSTER_PROPERTIES", "GROUP", "GROUP_PROPERTIES", "INTERFACE", "INTERFACE_PROPERTIES",
     "NETWORK", "NETWORK_PROPERTIES", "NODE", "NODE_PROPERTIES", "RESOURCE", "RESOURCE_PROPERTIES", "RESOURCE_TYPE",
-    "SET", "PropertyClass", "fields_of", "find_common", "read_common", "record_problems", "values_of",
+    "SET", "PropertyClass", "fields_of", "find_common", "parse_common", "record_problems", "values_of",
 ]  # fmt: skip
 
 CLASSES: Final[dict[str, PropertyClass]] = {

@@ -6,13 +6,20 @@ from functools import partial
 from typing import Final
 
 from quorate.model.backup.checkpoint import MAX_CHECKPOINT_KIB
-from quorate.model.common_properties.defining import DESCRIPTION, ID, NAME, PropertyClass, property_of, shown
+from quorate.model.common_properties.defining import (
+    DESCRIPTION,
+    ID,
+    NAME,
+    PropertyClass,
+    read_only_property,
+    settable_property,
+)
 from quorate.model.nodes import ClusterSpec
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import NEVER_MS
 
-settable: Final = partial(property_of, ClusterSpec)
+settable: Final = partial(settable_property, ClusterSpec)
 
 # fmt: off
 CLUSTER_PROPERTIES: Final = (
@@ -95,11 +102,13 @@ CLUSTER: Final = PropertyClass(
     (
         ID,
         NAME,
-        shown("functional_level", "ClusterFunctionalLevel", "to raise it, use quorate cluster upgrade-level"),
-        shown("max_number_of_nodes", "MaxNumberOfNodes", "largest number of nodes in the cluster"),
-        shown("quorum_type", "QuorumType", "to change it, use quorate quorum set"),
-        shown("fix_quorum", "FixQuorum", "whether the cluster runs with forced quorum"),
-        shown("coordinator", "", "node that coordinates the cluster"),
-        shown("networks", "", "subnets between the nodes"),
+        read_only_property(
+            "functional_level", "ClusterFunctionalLevel", "to raise it, use quorate cluster upgrade-level"
+        ),
+        read_only_property("max_number_of_nodes", "MaxNumberOfNodes", "largest number of nodes in the cluster"),
+        read_only_property("quorum_type", "QuorumType", "to change it, use quorate quorum set"),
+        read_only_property("fix_quorum", "FixQuorum", "whether the cluster runs with forced quorum"),
+        read_only_property("coordinator", "", "node that coordinates the cluster"),
+        read_only_property("networks", "", "subnets between the nodes"),
     ),
 )

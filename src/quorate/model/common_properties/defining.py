@@ -28,7 +28,7 @@ class PropertyClass(LocalValue):
     read_only: tuple[PropertyDefinition, ...] = ()
 
 
-def property_of(
+def settable_property(
     record: type[Value],
     name: str,
     alias: str,
@@ -81,7 +81,7 @@ def _kind_and_default(field: object) -> tuple[PropertyKind, PropertyValue]:
             return PropertyKind.STRINGS, []
 
 
-def shown(name: str, alias: str, description: str) -> PropertyDefinition:
+def read_only_property(name: str, alias: str, description: str) -> PropertyDefinition:
     """Return the definition of a read-only property."""
     return PropertyDefinition(
         name=name,
@@ -96,6 +96,6 @@ def shown(name: str, alias: str, description: str) -> PropertyDefinition:
 DESCRIPTION: Final = PropertyDefinition(
     name="description", reference_alias="Description", kind=PropertyKind.STRING, words="a comment", default=""
 )
-ID: Final = shown("id", "Id", "identifier that never changes")
-NAME: Final = shown("name", "Name", "to change it, use the command rename")
-STATE: Final = shown("state", "State", "current state")
+ID: Final = read_only_property("id", "Id", "identifier that never changes")
+NAME: Final = read_only_property("name", "Name", "to change it, use the command rename")
+STATE: Final = read_only_property("state", "State", "current state")

@@ -9,13 +9,21 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from quorate.model.common_properties.defining import DESCRIPTION, ID, NAME, STATE, PropertyClass, property_of, shown
+from quorate.model.common_properties.defining import (
+    DESCRIPTION,
+    ID,
+    NAME,
+    STATE,
+    PropertyClass,
+    read_only_property,
+    settable_property,
+)
 from quorate.model.resources.properties import PropertyForm
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import ALL_INSTANCES, GroupSetSpec, GroupSpec
 
-settable: Final = partial(property_of, GroupSpec)
-settable_of_set: Final = partial(property_of, GroupSetSpec)
+settable: Final = partial(settable_property, GroupSpec)
+settable_of_set: Final = partial(settable_property, GroupSetSpec)
 
 # fmt: off
 GROUP_PROPERTIES: Final = (
@@ -84,13 +92,15 @@ GROUP: Final = PropertyClass(
         ID,
         NAME,
         STATE,
-        shown("owner", "OwnerNode", "node that owns the group"),
-        shown("persistent_state", "PersistentState", "desired state; to change it, use the commands start and stop"),
-        shown("default_owner", "DefaultOwner", "node that owned the group last"),
-        shown("failovers", "", "failovers because of failed resources that count for failover_threshold"),
-        shown("status_information", "StatusInformation", "additional information about the state"),
-        shown("group_type", "GroupType", "always 9999: groups have no types"),
-        shown("is_core", "IsCore", "whether the group has the cluster's own address"),
+        read_only_property("owner", "OwnerNode", "node that owns the group"),
+        read_only_property(
+            "persistent_state", "PersistentState", "desired state; to change it, use the commands start and stop"
+        ),
+        read_only_property("default_owner", "DefaultOwner", "node that owned the group last"),
+        read_only_property("failovers", "", "failovers because of failed resources that count for failover_threshold"),
+        read_only_property("status_information", "StatusInformation", "additional information about the state"),
+        read_only_property("group_type", "GroupType", "always 9999: groups have no types"),
+        read_only_property("is_core", "IsCore", "whether the group has the cluster's own address"),
     ),
 )
 
@@ -114,8 +124,10 @@ SET: Final = PropertyClass(
     (
         ID,
         NAME,
-        shown("status_information", "StatusInformation", "whether the set is ready"),
-        shown("groups", "GroupNames", "groups of the set"),
-        shown("depends_on", "ProviderNames", "sets that must be ready before the groups of this set start"),
+        read_only_property("status_information", "StatusInformation", "whether the set is ready"),
+        read_only_property("groups", "GroupNames", "groups of the set"),
+        read_only_property(
+            "depends_on", "ProviderNames", "sets that must be ready before the groups of this set start"
+        ),
     ),
 )

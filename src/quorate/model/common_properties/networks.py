@@ -8,10 +8,18 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from quorate.model.common_properties.defining import DESCRIPTION, ID, NAME, STATE, PropertyClass, property_of, shown
+from quorate.model.common_properties.defining import (
+    DESCRIPTION,
+    ID,
+    NAME,
+    STATE,
+    PropertyClass,
+    read_only_property,
+    settable_property,
+)
 from quorate.model.topology import MAX_METRIC, NetworkSpec
 
-settable: Final = partial(property_of, NetworkSpec)
+settable: Final = partial(settable_property, NetworkSpec)
 
 # fmt: off
 NETWORK_PROPERTIES: Final = (
@@ -32,15 +40,15 @@ NETWORK: Final = PropertyClass(
         ID,
         NAME,
         STATE,
-        shown("address", "Address", "first subnet"),
-        shown("address_mask", "AddressMask", "subnet mask of the first subnet"),
-        shown("prefixes", "", "all subnets"),
-        shown("ipv4_addresses", "IPv4Addresses", "IPv4 subnets"),
-        shown("ipv4_prefix_lengths", "IPv4PrefixLengths", "prefix lengths of the IPv4 subnets"),
-        shown("ipv6_addresses", "IPv6Addresses", "IPv6 subnets"),
-        shown("ipv6_prefix_lengths", "IPv6PrefixLengths", "prefix lengths of the IPv6 subnets"),
-        shown("characteristics", "Characteristics", "always 0: none is defined"),
-        shown("flags", "Flags", "always 0: none is defined"),
+        read_only_property("address", "Address", "first subnet"),
+        read_only_property("address_mask", "AddressMask", "subnet mask of the first subnet"),
+        read_only_property("prefixes", "", "all subnets"),
+        read_only_property("ipv4_addresses", "IPv4Addresses", "IPv4 subnets"),
+        read_only_property("ipv4_prefix_lengths", "IPv4PrefixLengths", "prefix lengths of the IPv4 subnets"),
+        read_only_property("ipv6_addresses", "IPv6Addresses", "IPv6 subnets"),
+        read_only_property("ipv6_prefix_lengths", "IPv6PrefixLengths", "prefix lengths of the IPv6 subnets"),
+        read_only_property("characteristics", "Characteristics", "always 0: none is defined"),
+        read_only_property("flags", "Flags", "always 0: none is defined"),
     ),
 )
 
@@ -49,16 +57,16 @@ INTERFACE: Final = PropertyClass(
     INTERFACE_PROPERTIES,
     (
         ID,
-        shown("name", "Name", "derived from the names of the node and the network card"),
+        read_only_property("name", "Name", "derived from the names of the node and the network card"),
         STATE,
-        shown("node", "Node", "node of the interface"),
-        shown("network", "Network", "network of the interface"),
-        shown("adapter", "Adapter", "network card"),
-        shown("adapter_id", "AdapterId", "identifier that is derived from the hardware address"),
-        shown("address", "Address", "address at which other nodes reach the interface"),
-        shown("ipv4_addresses", "IPv4Addresses", "all IPv4 addresses"),
-        shown("ipv6_addresses", "IPv6Addresses", "all IPv6 addresses"),
-        shown(
+        read_only_property("node", "Node", "node of the interface"),
+        read_only_property("network", "Network", "network of the interface"),
+        read_only_property("adapter", "Adapter", "network card"),
+        read_only_property("adapter_id", "AdapterId", "identifier that is derived from the hardware address"),
+        read_only_property("address", "Address", "address at which other nodes reach the interface"),
+        read_only_property("ipv4_addresses", "IPv4Addresses", "all IPv4 addresses"),
+        read_only_property("ipv6_addresses", "IPv6Addresses", "all IPv6 addresses"),
+        read_only_property(
             "dhcp_enabled", "DhcpEnabled", "always 0: the cluster does not know how the network card gets its address"
         ),
     ),

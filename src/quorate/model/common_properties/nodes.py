@@ -5,11 +5,17 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from quorate.model.common_properties.defining import DESCRIPTION, STATE, PropertyClass, property_of, shown
+from quorate.model.common_properties.defining import (
+    DESCRIPTION,
+    STATE,
+    PropertyClass,
+    read_only_property,
+    settable_property,
+)
 from quorate.model.nodes import NodeSpec
 from quorate.model.resources.properties import PropertyForm
 
-settable: Final = partial(property_of, NodeSpec)
+settable: Final = partial(settable_property, NodeSpec)
 
 # fmt: off
 NODE_PROPERTIES: Final = (
@@ -27,24 +33,30 @@ NODE: Final = PropertyClass(
     "node",
     NODE_PROPERTIES,
     (
-        shown("id", "NodeId", "number of the node, which is never used again"),
-        shown("name", "NodeName", "to change it, use the command rename"),
+        read_only_property("id", "NodeId", "number of the node, which is never used again"),
+        read_only_property("name", "NodeName", "to change it, use the command rename"),
         STATE,
-        shown("node_instance_id", "NodeInstanceID", "current incarnation of the node"),
-        shown("dynamic_weight", "DynamicWeight", "current votes of the node"),
-        shown(
+        read_only_property("node_instance_id", "NodeInstanceID", "current incarnation of the node"),
+        read_only_property("dynamic_weight", "DynamicWeight", "current votes of the node"),
+        read_only_property(
             "node_drain_status",
             "NodeDrainStatus",
             "not initiated, draining, completed or failed (no other node can take the remaining groups)",
         ),
-        shown(
+        read_only_property(
             "node_drain_target",
             "NodeDrainTarget",
             "node that takes the groups of a drain; -1: the best node for each group",
         ),
-        shown("node_highest_version", "NodeHighestVersion", "the newest release that its software can write"),
-        shown("node_lowest_version", "NodeLowestVersion", "the oldest release that its software works with"),
-        shown("fault_domain_path", "FaultDomain", "fault domains that contain the node, the largest first"),
-        shown("addresses", "", "addresses of the node, by network"),
+        read_only_property(
+            "node_highest_version", "NodeHighestVersion", "the newest release that its software can write"
+        ),
+        read_only_property(
+            "node_lowest_version", "NodeLowestVersion", "the oldest release that its software works with"
+        ),
+        read_only_property(
+            "fault_domain_path", "FaultDomain", "fault domains that contain the node, the largest first"
+        ),
+        read_only_property("addresses", "", "addresses of the node, by network"),
     ),
 )

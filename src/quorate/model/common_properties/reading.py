@@ -11,14 +11,14 @@ from typing import Any
 
 from quorate.model.base import Value
 from quorate.model.common_properties.defining import PropertyClass
-from quorate.model.common_properties.unsupported import reason_for
+from quorate.model.common_properties.unsupported import unsupported_reason
 from quorate.model.problems import Problem, error, quoted, similar_name
 from quorate.model.resources.properties import (
     PropertyDefinition,
     PropertyForm,
     PropertyValue,
     check_value,
-    read_value,
+    parse_value,
     too_many_given,
 )
 from quorate.model.resources.resource_type import NEVER_MS
@@ -32,7 +32,7 @@ def find_common(definitions: tuple[PropertyDefinition, ...], name: str) -> Prope
     return next((d for d in definitions if folded in (d.name, d.reference_alias.casefold()) and folded), None)
 
 
-def read_common(
+def parse_common(
     kind: PropertyClass, given: Mapping[str, PropertyValue], where: str
 ) -> tuple[dict[str, PropertyValue], list[Problem]]:
     """Validate the given values. Return them under their canonical names, with all problems.
@@ -59,14 +59,14 @@ def read_common(
 def _by_name(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
     """Resolve a choice that is given by its WSFC number, or parse an amount such as `5s`."""
     numbers = {str(number): choice for number, choice in enumerate(definition.choices) if definition.reference_alias}
-    return numbers.get(str(value), read_value(definition, value))
+    return numbers.get(str(value), parse_value(definition, value))
 
 
 def _not_settable(kind: PropertyClass, name: str, where: str) -> Problem:
     shown = find_common(kind.read_only, name)
     if shown is not None:
         return error("property_read_only", where=where, property=shown.name, words=shown.words)
-    reason = reason_for(kind.name, name)
+    reason = unsupported_reason(kind.name, name)
     if reason:
         return error("property_not_offered", where=where, property=name, reason=reason)
     similar = similar_name(name, [d.name for d in kind.settable])
@@ -90,7 +90,7 @@ def record_problems(kind: PropertyClass, record: Value, definitions: tuple[Prope
     """Validate these properties of a record from another source. Default values are always valid."""
     given = values_of(record, definitions)
     changed = {d.name: given[d.name] for d in definitions if given[d.name] != d.default}
-    return read_common(kind, changed, "properties")[1]
+    return parse_common(kind, changed, "properties")[1]
 
 
 def _as_field(definition: PropertyDefinition, value: PropertyValue) -> object:

@@ -9,13 +9,21 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from quorate.model.common_properties.defining import DESCRIPTION, ID, NAME, STATE, PropertyClass, property_of, shown
+from quorate.model.common_properties.defining import (
+    DESCRIPTION,
+    ID,
+    NAME,
+    STATE,
+    PropertyClass,
+    read_only_property,
+    settable_property,
+)
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyForm
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import MAX_STANDBYS, ResourceSpec
 
-settable: Final = partial(property_of, ResourceSpec)
+settable: Final = partial(settable_property, ResourceSpec)
 
 # fmt: off
 RESOURCE_PROPERTIES: Final = (
@@ -84,33 +92,45 @@ RESOURCE: Final = PropertyClass(
     (
         ID,
         NAME,
-        shown("type", "Type", "chosen when the resource is created"),
+        read_only_property("type", "Type", "chosen when the resource is created"),
         STATE,
-        shown("owner_group", "OwnerGroup", "to change it, use the command move-to-group"),
-        shown("owner", "OwnerNode", "node that owns the group"),
-        shown("persistent_state", "PersistentState", "desired state; to change it, use the commands start and stop"),
-        shown("depends_on", "", "to change it, use --depends-on"),
-        shown(
+        read_only_property("owner_group", "OwnerGroup", "to change it, use the command move-to-group"),
+        read_only_property("owner", "OwnerNode", "node that owns the group"),
+        read_only_property(
+            "persistent_state", "PersistentState", "desired state; to change it, use the commands start and stop"
+        ),
+        read_only_property("depends_on", "", "to change it, use --depends-on"),
+        read_only_property(
             "possible_owners",
             "",
             "nodes on which the resource can run; none: every node; to change it, use --possible-owner",
         ),
-        shown("core_resource", "CoreResource", "if the resource is in the core group, which has the cluster's address"),
-        shown("resource_class", "ResourceClass", "class of the resource type"),
-        shown("characteristics", "Characteristics", "characteristics of the resource type"),
-        shown(
+        read_only_property(
+            "core_resource", "CoreResource", "if the resource is in the core group, which has the cluster's address"
+        ),
+        read_only_property("resource_class", "ResourceClass", "class of the resource type"),
+        read_only_property("characteristics", "Characteristics", "characteristics of the resource type"),
+        read_only_property(
             "required_dependency_types", "RequiredDependencyTypes", "resource types on which the resource must depend"
         ),
-        shown(
+        read_only_property(
             "required_dependency_classes",
             "RequiredDependencyClasses",
             "resource classes on which the resource must depend",
         ),
-        shown("registry_checkpoints", "RegistryCheckpoints", "files that move with the resource from node to node"),
-        shown("crypto_checkpoints", "CryptoCheckpoints", "secret files that move with the resource from node to node"),
-        shown("resource_specific_status", "ResourceSpecificStatus", "additional information from the resource type"),
-        shown("status_information", "StatusInformation", "additional information about the state"),
-        shown("required_proof", "", "proof that the resource type requires before a start on another node"),
+        read_only_property(
+            "registry_checkpoints", "RegistryCheckpoints", "files that move with the resource from node to node"
+        ),
+        read_only_property(
+            "crypto_checkpoints", "CryptoCheckpoints", "secret files that move with the resource from node to node"
+        ),
+        read_only_property(
+            "resource_specific_status", "ResourceSpecificStatus", "additional information from the resource type"
+        ),
+        read_only_property("status_information", "StatusInformation", "additional information about the state"),
+        read_only_property(
+            "required_proof", "", "proof that the resource type requires before a start on another node"
+        ),
     ),
 )
 
@@ -118,23 +138,23 @@ RESOURCE_TYPE: Final = PropertyClass(
     "type",
     (),
     (
-        shown("registered_name", "", "identifier of the resource type"),
-        shown("display_name", "Name", "name for people"),
-        shown("description", "Description", "what the resource type does"),
-        shown("looks_alive_poll_interval_ms", "LooksAlivePollInterval", "default of the resources, in ms"),
-        shown("is_alive_poll_interval_ms", "IsAlivePollInterval", "default for its resources, in ms"),
-        shown("pending_timeout_ms", "PendingTimeout", "default for its resources, in ms"),
-        shown("deadlock_timeout_ms", "DeadlockTimeout", "default for its resources, in ms"),
-        shown("resource_class", "ResourceClass", "what the resource type provides"),
-        shown("characteristics", "Characteristics", "what the resource type declares"),
-        shown(
+        read_only_property("registered_name", "", "identifier of the resource type"),
+        read_only_property("display_name", "Name", "name for people"),
+        read_only_property("description", "Description", "what the resource type does"),
+        read_only_property("looks_alive_poll_interval_ms", "LooksAlivePollInterval", "default of the resources, in ms"),
+        read_only_property("is_alive_poll_interval_ms", "IsAlivePollInterval", "default for its resources, in ms"),
+        read_only_property("pending_timeout_ms", "PendingTimeout", "default for its resources, in ms"),
+        read_only_property("deadlock_timeout_ms", "DeadlockTimeout", "default for its resources, in ms"),
+        read_only_property("resource_class", "ResourceClass", "what the resource type provides"),
+        read_only_property("characteristics", "Characteristics", "what the resource type declares"),
+        read_only_property(
             "required_dependency_types", "RequiredDependencyTypes", "resource types on which the resources must depend"
         ),
-        shown(
+        read_only_property(
             "required_dependency_classes",
             "RequiredDependencyClasses",
             "resource classes on which the resources must depend",
         ),
-        shown("required_proof", "", "proof that is required before a resource starts on another node"),
+        read_only_property("required_proof", "", "proof that is required before a resource starts on another node"),
     ),
 )

@@ -28,7 +28,7 @@ _TOOLS = (
 )
 
 # fmt: off
-NOT_OFFERED: Final = (
+UNSUPPORTED: Final = (
     UnsupportedProperties("cluster", "Fqdn AdminAccessPoint", _NOTHING,
         "Quorate does not publish the name of the cluster in a directory"),
     UnsupportedProperties("cluster", "AutoAssignNodeSite AutoAssignedNodeSite", _OTHERWISE,
@@ -148,8 +148,8 @@ NOT_OFFERED: Final = (
 # fmt: on
 
 
-def reason_for(kind: str, name: str) -> str:
+def unsupported_reason(kind: str, name: str) -> str:
     """Return why Quorate lacks this WSFC property, or "" if it is not listed."""
     folded = name.casefold()
-    found = (entry for entry in NOT_OFFERED if entry.kind == kind and folded in entry.names.casefold().split())
+    found = (entry for entry in UNSUPPORTED if entry.kind == kind and folded in entry.names.casefold().split())
     return next((entry.reason for entry in found), "")

@@ -59,10 +59,10 @@ _SEGMENT: Final = re.compile(r"[A-Za-z0-9_-][A-Za-z0-9._-]*")
 _ENDPOINT: Final = re.compile(
     r"https?://(?:[A-Za-z0-9.-]+|\[[0-9A-Fa-f:.]+\])(?::([0-9]{1,5}))?(?:/[A-Za-z0-9._-]+)*/?"
 )
-_LONGEST_PREFIX: Final = 512
+_MAX_PREFIX_LENGTH: Final = 512
 
 
-def read_light_address(kind: LightKind, text: str) -> LightAddress:
+def parse_light_address(kind: LightKind, text: str) -> LightAddress:
     """Parse a light witness address. Raise Refused with all problems."""
     match kind:
         case "share":
@@ -123,8 +123,8 @@ def _parts(
     place, _, query = text.removeprefix(f"{scheme}://").partition("?")
     name, _, prefix = place.partition("/")
     prefix = prefix.rstrip("/")
-    if prefix and (len(prefix) > _LONGEST_PREFIX or not all(map(_SEGMENT.fullmatch, prefix.split("/")))):
-        problems.append(error("light_address_prefix", where="witness", prefix=quoted(prefix), most=_LONGEST_PREFIX))
+    if prefix and (len(prefix) > _MAX_PREFIX_LENGTH or not all(map(_SEGMENT.fullmatch, prefix.split("/")))):
+        problems.append(error("light_address_prefix", where="witness", prefix=quoted(prefix), most=_MAX_PREFIX_LENGTH))
     options: dict[str, str] = {}
     for option in query.split("&") if query else ():
         key, _, value = option.partition("=")

@@ -22,14 +22,14 @@ def instance_id(stored: str, node: int) -> str:
     return f"{stored}{AT}{node}"
 
 
-def stored_id(own: str) -> str:
+def stored_id(object_id: str) -> str:
     """Strip the instance suffix from an ID, giving the ID under which the spec and intent are stored."""
-    return own.partition(AT)[0]
+    return object_id.partition(AT)[0]
 
 
-def instance_node(own: str) -> int:
+def instance_node(object_id: str) -> int:
     """Return the node number in an instance's ID, or 0 if the ID is not that of an instance."""
-    return int(own.partition(AT)[2] or 0)
+    return int(object_id.partition(AT)[2] or 0)
 
 
 def instance_group(spec: GroupSpec, node: int, node_name: str) -> GroupSpec:
@@ -37,7 +37,7 @@ def instance_group(spec: GroupSpec, node: int, node_name: str) -> GroupSpec:
     return replace(spec, id=instance_id(spec.id, node), name=f"{spec.name}{AT}{node_name}", copies=1)
 
 
-def may_be_copied(spec: ResourceSpec) -> bool:
+def may_be_cloned(spec: ResourceSpec) -> bool:
     """Return True if the resource may be cloned. Checkpoints rule that out, because they have one writer."""
     return spec.can_have_copies and not spec.checkpoints
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.model.base import Value, decode
-from quorate.model.records import Snapshot
+from quorate.model.records import StoreSnapshot
 
 MAX_KEYS: Final = 100
 MAX_VALUE_BYTES: Final = 16_384
@@ -48,7 +48,7 @@ class GroupData(Value, frozen=True, kw_only=True):
     """The version of each recent write, by request ID. It makes a retry after a lost response idempotent."""
 
 
-def group_data_in(snapshot: Snapshot, key: str) -> GroupData:
-    """Decode the record at this store key, or return an empty one if there is none. Raises Damaged."""
+def read_group_data(snapshot: StoreSnapshot, key: str) -> GroupData:
+    """Decode the record at this store key, or return an empty one if there is none. Raises CorruptData."""
     item = snapshot.get(key)
     return decode(item.value, GroupData, key) if item is not None else GroupData()

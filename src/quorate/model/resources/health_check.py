@@ -56,7 +56,7 @@ class CheckResult(Value, frozen=True, kw_only=True):
     """True if a check has passed since the resource came online, so that its start is over."""
 
 
-def read_health_check(text: str) -> HealthCheck | None:
+def parse_health_check(text: str) -> HealthCheck | None:
     """Parse a health check. Return None if it is invalid.
 
     Valid forms are `http://ADDRESS:PORT/PATH`, `https://…`, `tcp://ADDRESS:PORT` and `command:/PATH ARGUMENTS`.

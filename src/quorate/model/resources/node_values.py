@@ -34,7 +34,7 @@ def values_on(values: Mapping[str, V], node: str) -> dict[str, V]:
     return general_values(values) | own
 
 
-def with_nodes(values: Mapping[str, V], translate: Callable[[str], str | None]) -> dict[str, V]:
+def translate_nodes(values: Mapping[str, V], translate: Callable[[str], str | None]) -> dict[str, V]:
     """Return the values with the node in each key translated. Drop those for which `translate` returns None."""
     translated = general_values(values)
     for key, value in values.items():

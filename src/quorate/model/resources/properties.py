@@ -10,10 +10,10 @@ from collections import Counter
 from collections.abc import Callable, Sized
 from typing import Final, assert_never
 
-from quorate.model.amounts import amount_text, example_of, read_amount
+from quorate.model.amounts import example_of, format_amount, parse_amount
 from quorate.model.base import Value, replace
 from quorate.model.problems import MAX_PROBLEMS, Problem, error, quoted
-from quorate.model.resources.health_check import read_health_check
+from quorate.model.resources.health_check import parse_health_check
 from quorate.model.resources.path_use import PathUse
 
 MAX_FORM_CHARACTERS: Final = 32_768
@@ -145,7 +145,7 @@ class PropertyDefinition(Value, frozen=True, kw_only=True):
     """Numbers that users write and read as keywords, such as `never`."""
 
 
-def read_value(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
+def parse_value(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
     """Parse a string such as `5s`, `2GiB` or `never` into a number. Return any other value unchanged."""
     if not isinstance(value, str) or definition.kind not in {PropertyKind.INTEGER, PropertyKind.NUMBER}:
         return value
@@ -155,7 +155,7 @@ def read_value(definition: PropertyDefinition, value: PropertyValue) -> Property
     for number, name in definition.named_numbers:
         if words == re.findall(r"[a-z]+", name):
             return number
-    amount = read_amount(value, definition.unit)
+    amount = parse_amount(value, definition.unit)
     return value if amount is None else amount
 
 
@@ -164,7 +164,7 @@ def with_unit(definition: PropertyDefinition, value: PropertyValue) -> PropertyV
     if isinstance(value, bool) or not isinstance(value, int | float):
         return value
     named = (name for number, name in definition.named_numbers if number == value)
-    return next(named, "") or amount_text(value, definition.unit)
+    return next(named, "") or format_amount(value, definition.unit)
 
 
 def check_value(definition: PropertyDefinition, value: PropertyValue, place: str) -> list[Problem]:
@@ -302,7 +302,7 @@ def _has_form(form: PropertyForm, text: str) -> bool:  # noqa: C901 - one flat c
         case PropertyForm.SETTING:
             return text.find("=") > 0 and text.splitlines() == [text]
         case PropertyForm.HEALTH_CHECK:
-            return read_health_check(text) is not None
+            return parse_health_check(text) is not None
         case PropertyForm.DNS_NAME:
             name = text.removesuffix(".")
             return len(name) < 254 and all(_DNS_LABEL.fullmatch(label) for label in name.split("."))

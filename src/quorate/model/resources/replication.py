@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final, Literal
 
-from quorate.model.amounts import size_text
+from quorate.model.amounts import format_size
 from quorate.model.base import Value
 
 Position = tuple[int, ...]
@@ -44,7 +44,7 @@ AcceptableLoss = Literal["none", "any"]
 - *any*: the changes that only missing replicas have."""
 
 
-class Setting(Value, frozen=True, kw_only=True):
+class CommitQuorum(Value, frozen=True, kw_only=True):
     """The commit quorum: the primary acknowledges a change once `copies` of `members` have it.
 
     With 0, it acknowledges changes that only it has. With too few members, it acknowledges none.
@@ -54,14 +54,14 @@ class Setting(Value, frozen=True, kw_only=True):
     copies: int = 0
 
 
-ALONE = Setting()
+ALONE = CommitQuorum()
 
 
 class DurabilityRecord(Value, frozen=True, kw_only=True):
     """Every acknowledged change is on the primary, and on at least `setting.copies` of `setting.members`."""
 
     primary: int
-    setting: Setting = ALONE
+    setting: CommitQuorum = ALONE
 
 
 class Adoption(Value, frozen=True, kw_only=True):
@@ -127,7 +127,7 @@ class Lag(Value, frozen=True, kw_only=True):
     @property
     def text(self) -> str:
         """Format the lag, such as `12 MiB, 3 s`."""
-        return size_text(self.size_bytes) + (f", {self.age_s} s" if self.age_s else "")
+        return format_size(self.size_bytes) + (f", {self.age_s} s" if self.age_s else "")
 
 
 class BackupTimes(Value, frozen=True, kw_only=True):
@@ -195,7 +195,7 @@ class ReplicaStatus(Value, frozen=True, kw_only=True):
         return not (self.complete and self.data == data and self.fits)
 
     @property
-    def counts(self) -> bool:
+    def has_reliable_position(self) -> bool:
         """Return True if this replica's position can be used in choosing a primary."""
         return self.complete and self.is_exact and self.position >= self.highest
 

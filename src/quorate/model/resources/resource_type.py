@@ -22,7 +22,7 @@ from quorate.model.resources.properties import (
     PropertyForm,
     PropertyValue,
     check_value,
-    read_value,
+    parse_value,
     too_many_given,
 )
 
@@ -218,13 +218,13 @@ class Violation(Value, frozen=True, kw_only=True):
     """True if the resource can run, and `reason` only says why its group requires a stronger proof."""
 
 
-def read_properties(manifest: Manifest, given: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
+def parse_private_properties(manifest: Manifest, given: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
     """Parse user input for private properties, such as `5s` or `192.0.2.10/24`, into the type's values.
 
     An unparsable value is left unchanged, so that `check_properties` reports it.
     """
     known = {name: definition for name in given if (definition := manifest.find(property_of(name))) is not None}
-    values = {**given, **{name: read_value(definition, given[name]) for name, definition in known.items()}}
+    values = {**given, **{name: parse_value(definition, given[name]) for name, definition in known.items()}}
     for name, definition in known.items():
         value = given[name]
         found = re.fullmatch(r"(.+)/([0-9]{1,3})", str(value)) if definition.form is PropertyForm.IP_ADDRESS else None
@@ -240,12 +240,12 @@ def check_properties(
     manifest: Manifest,
     given: Mapping[str, PropertyValue],
     where: str = "properties",
-    sealed: Collection[str] = (),
+    encrypted: Collection[str] = (),
     common: Collection[str] = (),
 ) -> tuple[Problem, ...]:
     """Return all problems with the given private properties.
 
-    `sealed` names the secret properties that are set, whose values are not read here. `common` names the common
+    `encrypted` names the secret properties that are set, whose values are not read here. `common` names the common
     properties, which are also suggested for a misspelled name.
     """
     kind = manifest.name
@@ -283,9 +283,9 @@ def check_properties(
         elif value is not None:
             problems.extend(check_value(definition, value, place))
     for definition in manifest.properties:
-        missing = definition.name not in sealed and given_value(manifest, given, definition.name) in (None, "", [])
+        missing = definition.name not in encrypted and given_value(manifest, given, definition.name) in (None, "", [])
         if not _is_used(manifest, definition, given):
-            problems += _unused_problems(manifest, definition, {**dict.fromkeys(sealed, "set"), **given}, where)
+            problems += _unused_problems(manifest, definition, {**dict.fromkeys(encrypted, "set"), **given}, where)
         elif definition.required and missing:
             problems.append(
                 error(
@@ -298,7 +298,7 @@ def check_properties(
                 )
             )
     for names in manifest.one_of:
-        if all(name not in sealed and given_value(manifest, given, name) in (None, "", 0, []) for name in names):
+        if all(name not in encrypted and given_value(manifest, given, name) in (None, "", 0, []) for name in names):
             definitions = ((name, manifest.find(name)) for name in names)
             alternatives = " or ".join(_example(one) if one and one.secret else name for name, one in definitions)
             problems.append(
@@ -346,13 +346,13 @@ def given_value(manifest: Manifest, given: Mapping[str, PropertyValue], name: st
 
 
 def complete_properties(
-    manifest: Manifest, given: Mapping[str, PropertyValue], sealed: Collection[str] = ()
+    manifest: Manifest, given: Mapping[str, PropertyValue], encrypted: Collection[str] = ()
 ) -> dict[str, PropertyValue]:
     """Return the given values under their canonical names, with defaults for all other properties.
 
     Secret properties are omitted, and node values are kept. Raise Refused with all problems.
     """
-    problems = check_properties(manifest, given, sealed=sealed)
+    problems = check_properties(manifest, given, encrypted=encrypted)
     if has_errors(problems):
         raise Refused(problems)
     complete: dict[str, PropertyValue] = {}

@@ -17,7 +17,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.model.resources.units import SUFFIX, TYPE_PREFIX
-from quorate.model.shown_text import listed
+from quorate.model.shown_text import join_names
 
 Settings = Mapping[str, str]
 """The properties of one unit. Several commands of one property are separate lines."""
@@ -33,7 +33,7 @@ PROPERTIES: Final = (
     *_TIED,
     *_COMMANDS,
 )
-"""The properties that `form_of` reads."""
+"""The properties that `analyze_unit` reads."""
 
 _PROGRAM: Final = re.compile(r"(?:path=|\s-c\s|&&|\|\||[^\s];|\s(?:exec|env)\s|/env\s)\s*([^\s;]+)")
 """Matches a word in command position, also inside a shell command."""
@@ -55,7 +55,7 @@ _UNIT_START: Final = re.compile(r"\b(systemctl|service|invoke-rc\.d)\s[^;|&]*\b(
 _AT_BOOT: Final = frozenset({"local-fs.target", "remote-fs.target", "multi-user.target", "sysinit.target"})
 
 
-class UnitForm(LocalValue, kw_only=True):
+class UnitAnalysis(LocalValue, kw_only=True):
     """A unit's member units, and how it must be stopped. The texts continue a sentence after the unit's name."""
 
     refusal: str = ""
@@ -71,25 +71,25 @@ class UnitForm(LocalValue, kw_only=True):
 
 
 def related_units(settings: Settings) -> frozenset[str]:
-    """Return the other units whose settings `form_of` needs, too."""
+    """Return the other units whose settings `analyze_unit` needs, too."""
     mounts = {name for name in _names(settings, *_REQUIRED) if name.endswith(".mount")} - {"-.mount"}
     return frozenset(_parts(settings) | _names(settings, "TriggeredBy") | mounts)
 
 
-def form_of(unit: str, known: Mapping[str, Settings]) -> UnitForm:
+def analyze_unit(unit: str, known: Mapping[str, Settings]) -> UnitAnalysis:
     """Classify a unit. `known` has the settings of the unit and, transitively, of its related units."""
     own = known[unit]
     if own["LoadState"] == "masked":
-        return UnitForm(fault=f"is masked; to use it, run: systemctl unmask {unit}")
+        return UnitAnalysis(fault=f"is masked; to use it, run: systemctl unmask {unit}")
     if own["LoadState"] != "loaded":
-        return UnitForm(fault=f"cannot be loaded ({own['LoadState']}); see: systemctl status {unit}")
+        return UnitAnalysis(fault=f"cannot be loaded ({own['LoadState']}); see: systemctl status {unit}")
     services = _with_parts(unit, known)
     triggers = sorted({name for one in services for name in _names(known[one], "TriggeredBy")})
     parts = sorted(set(services) - {unit, *triggers})
     later = [part for part in parts if unit in _names(known[part], "After")]
     mounts = (known[name] for one in services for name in sorted(related_units(known[one])) if name.endswith(".mount"))
     mounted = next((mount for mount in mounts if _is_mounted_on_demand(mount) and mount["Id"] not in parts), None)
-    return UnitForm(
+    return UnitAnalysis(
         refusal=_refusal(unit, own) or (_mount_refusal(mounted) if mounted is not None else ""),
         needs_stop=_need_of_stop(own, parts),
         members=(*triggers, *later, unit, *(part for part in parts if part not in later)),
@@ -106,7 +106,7 @@ def _refusal(unit: str, own: Settings) -> str:
         others = sorted(name for name in _names(own, *_TIED) or _names(own, *_PULLED) if name.endswith(SUFFIX))
         types = [_type_of(name) for name in others] or [f"the unit with the program, such as {_type_of(unit)}@NAME"]
         each = "one resource for each of " if len(types) > 1 else ""
-        return f"runs no program, and only starts other units; use {each}{listed(types)}"
+        return f"runs no program, and only starts other units; use {each}{join_names(types)}"
     if own["Type"] == "oneshot" and own["RemainAfterExit"] != "yes":
         return "exits after its command; use the type scheduled_job, or set RemainAfterExit=yes in the unit"
     if "su" in _programs(own, "ExecStart"):
@@ -131,16 +131,16 @@ def _mount_refusal(mount: Settings) -> str:
 def _need_of_stop(own: Settings, parts: list[str]) -> str:
     programs = _programs(own, *_COMMANDS)
     if starters := sorted(programs & _STARTERS) or sorted(_names(own, *_PULLED) & _ENGINES):
-        return f"uses {listed(starters)}, so its programs can run outside of the unit"
+        return f"uses {join_names(starters)}, so its programs can run outside of the unit"
     if own["RemainAfterExit"] == "yes":
         return "stays active without a process"
     if parts:
-        return f"has companions ({listed(parts)})"
+        return f"has companions ({join_names(parts)})"
     if any(_UNIT_START.search(own.get(one, "")) for one in ("ExecStartPre", "ExecStart", "ExecStartPost")):
         return "starts other units with a command"
     changes_network = any(_IP_CHANGE.search(own.get(one, "")) for one in _COMMANDS)
     if changers := sorted(programs & (_CHANGERS | {"ip"} if changes_network else _CHANGERS)):
-        return f"changes the machine with {listed(changers)}"
+        return f"changes the machine with {join_names(changers)}"
     return "opens a login session, which is outside of the unit" if own.get("PAMName") else ""
 
 

@@ -15,7 +15,7 @@ TYPE_PREFIX: Final = "systemd:"
 SUFFIX: Final = ".service"
 
 _NEEDED: Final = ("quorate", "dbus", "dbus-broker", "init", "networking", "NetworkManager", "nftables", "polkit")
-_NEEDED_BEGINNINGS: Final = ("systemd-", "user@", "user-runtime-dir@", "getty@", "ifup@", "dbus-org.")
+_NEEDED_PREFIXES: Final = ("systemd-", "user@", "user-runtime-dir@", "getty@", "ifup@", "dbus-org.")
 
 UnitState = Literal["missing", "controlled", "running", "uncontrolled"]
 """What a node reports about a unit.
@@ -41,7 +41,7 @@ class UnitsStatus(Value, frozen=True, kw_only=True):
 def is_needed_by_machine(unit: str) -> bool:
     """Return True if every machine needs the unit, so that it cannot be a resource, which runs on one node."""
     name = unit.removesuffix(SUFFIX)
-    return name in _NEEDED or name.startswith(_NEEDED_BEGINNINGS)
+    return name in _NEEDED or name.startswith(_NEEDED_PREFIXES)
 
 
 def unit_of(type_name: str) -> str:

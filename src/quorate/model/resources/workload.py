@@ -78,7 +78,7 @@ class ResourceSpec(Value, frozen=True, kw_only=True):
     looks_alive_poll_interval_ms: int = 5_000
     is_alive_poll_interval_ms: int = 60_000
     health_check: str = ""
-    """An additional health check, in the form that `health_check.read_health_check` reads. Empty: none."""
+    """An additional health check, in the form that `health_check.parse_health_check` reads. Empty: none."""
     health_check_user: str = "nobody"
     health_check_interval_ms: int = 10_000
     health_check_timeout_ms: int = 5_000
@@ -211,7 +211,7 @@ class Move(Value, frozen=True, kw_only=True):
     """If true, the user only requested a start, and the owner could not run the group."""
 
     @property
-    def is_decided_at_once(self) -> bool:
+    def is_immediate(self) -> bool:
         """Return True if the coordinator moves the group or refuses this request now. Its owner must start nothing."""
         return not self.queue and not self.cancels
 

@@ -11,7 +11,7 @@ import os
 from pathlib import Path
 
 from quorate.files.paths import create_directory, fsync_directory
-from quorate.model.base import Damaged, Value, decode, encode
+from quorate.model.base import CorruptData, Value, decode, encode
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.configuration import QuorumSpec
@@ -76,7 +76,7 @@ def load_identity(file_paths: FilePaths) -> Identity | None:
     except PermissionError as problem:
         where = str(file_paths.identity)
         raise Refused([error("identity_unreadable", where=where, file=where, problem=problem.strerror)]) from problem
-    except (Damaged, OSError) as problem:
+    except (CorruptData, OSError) as problem:
         raise Refused([error("identity_damaged", where=str(file_paths.identity), problem=problem)]) from problem
 
 
@@ -87,7 +87,7 @@ def load_saved_cluster(file_paths: FilePaths, identity: Identity) -> SavedCluste
     """
     try:
         saved = decode(file_paths.saved_cluster.read_bytes(), SavedCluster, str(file_paths.saved_cluster))
-    except (Damaged, OSError) as problem:
+    except (CorruptData, OSError) as problem:
         raise Refused([error("replica_damaged", where=str(file_paths.saved_cluster), problem=problem)]) from problem
     if saved.cluster_id != identity.cluster_id:
         where, own = str(file_paths.saved_cluster), identity.cluster_id

@@ -27,7 +27,7 @@ from quorate.core.quorum.member_age import (
     reason_to_stop,
     seems_quorate_while_stopped,
 )
-from quorate.model.base import Damaged, Value, decode, encode
+from quorate.model.base import CorruptData, Value, decode, encode
 from quorate.model.quorum.member_log import MemberLog
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
@@ -344,7 +344,7 @@ def load_blocked_reason(path: Path) -> LogAhead | DifferentData | None:
         found = decode(path.read_bytes(), BlockedMember, str(path))
     except FileNotFoundError:
         return None
-    except (OSError, Damaged):
+    except (OSError, CorruptData):
         return LogAhead(())  # the file exists, but its reason cannot be read
     return DifferentData(found.differs) if found.differs else LogAhead(found.ahead_of)
 

@@ -14,8 +14,8 @@ from typing import Final
 from quorate.adapters.etcd.program import BINARY_ENVIRONMENT, EtcdMissing, find_binary
 from quorate.core.membership.etcd_versions import version_change_problems
 from quorate.files.path_rights import command_problem
-from quorate.model.base import Damaged, LocalValue, decode
-from quorate.model.etcd_versions import EtcdVersions, dotted, numbers
+from quorate.model.base import CorruptData, LocalValue, decode
+from quorate.model.etcd_versions import EtcdVersions, format_version, numbers
 from quorate.model.problems import Problem, error
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
@@ -89,7 +89,7 @@ def load_versions(path: Path) -> EtcdVersions:
     """Return the last known etcd versions; empty if the file is missing or corrupt."""
     try:
         return decode(path.read_bytes(), EtcdVersions, str(path))
-    except (OSError, Damaged):
+    except (OSError, CorruptData):
         return EtcdVersions()
 
 
@@ -131,4 +131,4 @@ def parse_version(text: str) -> str:
     another release.
     """
     found = re.search(r"^etcd Version: (\d+\.\d+\.\S+)\s*$", text, re.MULTILINE)
-    return dotted(numbers(found[1])) if found else ""
+    return format_version(numbers(found[1])) if found else ""

@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Final
 from quorate.certificates import TIME_FORMAT, Certificate, read_certificate
 from quorate.model.messages.message import with_kind
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.shared_keys import certificates
-from quorate.model.shown_text import counted
+from quorate.model.shared_keys import split_pem_bundle
+from quorate.model.shown_text import pluralize
 from quorate.model.users import MAX_DAYS
 from quorate.node.keys.node_certificate import certificate_names
 from quorate.node.log import log
@@ -49,7 +49,7 @@ def renewal_reason(certificate: Path, places: Iterable[str], now: dt.datetime) -
     read = _read(certificate.read_text())
     days = (read.expires_at - now).days
     if days < RENEW_DAYS:
-        return f"it expires in {counted(days, 'day')}" if days >= 0 else "it has expired"
+        return f"it expires in {pluralize(days, 'day')}" if days >= 0 else "it has expired"
     missing = sorted(
         address_or_name for address_or_name in set(places) - {""} if not read.is_valid_for(address_or_name)
     )
@@ -113,7 +113,7 @@ class CertificateRenewalTask:
 
     def _ca_problem(self) -> Problem | None:
         """Return a warning if a signing CA must be replaced. Raises OSError or ValueError if it is unreadable."""
-        trusted = [certificates((self._certificate.parent / name).read_text()) for name in CA_FILES]
+        trusted = [split_pem_bundle((self._certificate.parent / name).read_text()) for name in CA_FILES]
         end = min(_read(signs).expires_at for signs, *_ in trusted)
         if (end - dt.datetime.now(dt.UTC)).days >= CA_WARN_DAYS:
             return None

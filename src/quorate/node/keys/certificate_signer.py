@@ -14,7 +14,7 @@ from pathlib import Path
 from quorate.files import key_names
 from quorate.model.enrolment import Credentials
 from quorate.model.nodes import NodeSpec
-from quorate.model.shared_keys import KeyStatus, NodeKeys, certificates
+from quorate.model.shared_keys import KeyStatus, NodeKeys, split_pem_bundle
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.key_files import key_files, key_progress, read_keys
 from quorate.node.keys.node_certificate import issue_node_certificate
@@ -30,7 +30,7 @@ def node_files(credentials: Credentials, key: bytes) -> Mapping[str, bytes]:
     return {
         key_names.NODE: certificate,
         key_names.NODE_KEY: key,
-        key_names.API: certificate + certificates(credentials.keys.node_authorities)[0].encode(),
+        key_names.API: certificate + split_pem_bundle(credentials.keys.node_authorities)[0].encode(),
         key_names.API_KEY: key,
         **key_files(credentials.keys),
     }
@@ -44,7 +44,7 @@ class CertificateSigner:
 
     def fingerprint(self) -> bytes:
         """Return the SHA-256 fingerprint of the node CA's certificate."""
-        signs, *_ = certificates((self._file_paths.pki / "node-ca.pem").read_text())
+        signs, *_ = split_pem_bundle((self._file_paths.pki / "node-ca.pem").read_text())
         return hashlib.sha256(ssl.PEM_cert_to_DER_cert(signs)).digest()
 
     def request_key_hash(self, certificate_request: str) -> str | None:

@@ -13,7 +13,7 @@ from typing import Final
 from quorate.files import key_names
 from quorate.model.base import decode, encode, replace
 from quorate.model.nodes import NodeSpec
-from quorate.model.shared_keys import KeyStatus, NodeKeys, SharedKeys, certificates
+from quorate.model.shared_keys import KeyStatus, NodeKeys, SharedKeys, split_pem_bundle
 from quorate.node.config.identity import write_file
 from quorate.node.keys.node_certificate import issue_node_certificate
 
@@ -58,12 +58,12 @@ def first_keys(made: SharedKeys) -> NodeKeys:
 
 
 def key_progress(pki_directory: Path) -> KeyStatus:
-    """Return the last step of a key replacement that this node has taken. Raises OSError and Damaged."""
+    """Return the last step of a key replacement that this node has taken. Raises OSError and CorruptData."""
     return decode((pki_directory / REACHED).read_bytes(), KeyStatus, str(pki_directory / REACHED))
 
 
 def read_keys(directory: Path) -> NodeKeys:
-    """Return the shared keys of this node. Raises OSError and Damaged."""
+    """Return the shared keys of this node. Raises OSError and CorruptData."""
 
     def text(name: str) -> str:
         return (directory / name).read_text()
@@ -132,7 +132,7 @@ def refuse(held: NodeKeys) -> NodeKeys:
     Only the API still accepts old certificates, because the store lists the public key of each user and node. Secrets
     encrypted with an old key remain readable.
     """
-    used, *previous = certificates(held.node_authorities)
+    used, *previous = split_pem_bundle(held.node_authorities)
     return replace(
         held,
         key_progress=KeyStatus(number=held.key_progress.number, step="refuse"),
@@ -177,7 +177,7 @@ def _coming(directory: Path) -> SharedKeys | None:
 
 
 def _merged_certificates(*bundles: str) -> str:
-    return "".join(_without_duplicates(one for bundle in bundles for one in certificates(bundle)))
+    return "".join(_without_duplicates(one for bundle in bundles for one in split_pem_bundle(bundle)))
 
 
 def _heartbeat_keys(held: NodeKeys) -> list[str]:

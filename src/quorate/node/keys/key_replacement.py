@@ -27,16 +27,16 @@ from quorate.core.key_replacement import (
     participants,
 )
 from quorate.model import keys
-from quorate.model.base import Damaged, encode
+from quorate.model.base import CorruptData, encode
 from quorate.model.nodes import EvictedNode, NodeSpec
 from quorate.model.records import Guard, Put, Unchanged, guard
 from quorate.model.shared_keys import (
-    KeyChange,
+    KeyRotation,
     KeyStatus,
     NodeKeys,
     SharedKeys,
-    certificates,
-    next_replacement,
+    next_rotation,
+    split_pem_bundle,
 )
 from quorate.node.context import NodeContext
 from quorate.node.keys import key_files
@@ -104,7 +104,7 @@ class KeyReplacementTask:
 
     async def run(self) -> None:
         """Periodically take this node's next step or fetch newer keys, until the task is cancelled."""
-        with self._context.supervisor.contained("shared keys"), contextlib.suppress(OSError, ValueError, Damaged):
+        with self._context.supervisor.contained("shared keys"), contextlib.suppress(OSError, ValueError, CorruptData):
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(STARTUP_TIMEOUT_S):
                     await self._others()
@@ -116,7 +116,7 @@ class KeyReplacementTask:
                 await self.check(silent=silent)
             except StoreError:
                 pass  # the next check tries again
-            except (OSError, ValueError, Damaged) as problem:
+            except (OSError, ValueError, CorruptData) as problem:
                 log.retry("shared keys", detail=f"the shared keys cannot be replaced: {problem}")
             await self._context.rest(FETCH_INTERVAL_S if silent else CHECK_INTERVAL_S)
 
@@ -128,18 +128,18 @@ class KeyReplacementTask:
         """
         while True:
             await asyncio.sleep(ABSENT_POLL_S)
-            with contextlib.suppress(OSError, ValueError, Damaged):
+            with contextlib.suppress(OSError, ValueError, CorruptData):
                 await self.check_absent_nodes()
 
     async def check_absent_nodes(self) -> None:
-        """Get newer keys from the nodes that are down, if most other nodes have them. Raises OSError and Damaged."""
+        """Get newer keys from the nodes that are down, if most other nodes have them. Raises OSError and CorruptData."""
         absent = [spec.node for spec in self._context.nodes() if spec.node not in self._view.authority.up()]
         # The keys of a minority would only cause a warning, and that of one node is enough.
         if absent and self._view.nodes and (2 * len(absent) >= len(self._view.nodes) or self._context.leads()):
             await self._fetch(absent, works=True)
 
     async def check(self, *, silent: bool) -> None:
-        """Take this node's next step if it is due, or fetch newer keys. Raises StoreError, OSError and Damaged.
+        """Take this node's next step if it is due, or fetch newer keys. Raises StoreError, OSError and CorruptData.
 
         `silent` is True if the store does not respond.
         """
@@ -177,7 +177,7 @@ class KeyReplacementTask:
         if change.node_in_turn != self._node and reported is not None:
             return
         held = await in_thread(key_files.read_keys, self._directory)
-        if change.node_in_turn == self._node and not held.key_progress.has_taken(change):
+        if change.node_in_turn == self._node and not held.key_progress.has_completed(change):
             after = await self._keys_after_step(held, change)
             if after is None or not self._lease_outlasts_restart():
                 return
@@ -198,7 +198,7 @@ class KeyReplacementTask:
             return True
         return report.lease_until - report.now > SINGLE_NODE_LEASE_S / 2
 
-    async def _take_missed_step(self, known: Versioned[KeyChange]) -> None:
+    async def _take_missed_step(self, known: Versioned[KeyRotation]) -> None:
         """Take the steps that this node has missed, although the store says that all nodes have taken them.
 
         If no other node has newer keys, the record is wrong and the replacement starts over.
@@ -210,12 +210,12 @@ class KeyReplacementTask:
                 await self._use(held, others)
             else:
                 log.warning("shared keys", detail="the old keys are still in use, so they are replaced again")
-                begun = encode(next_replacement(known.record))
+                begun = encode(next_rotation(known.record))
                 await self._store.commit([Unchanged(keys.KEY_CHANGE, known.revision)], [Put(keys.KEY_CHANGE, begun)])
                 return
         self._verified_revision = known.revision
 
-    async def _keys_after_step(self, held: NodeKeys, change: KeyChange) -> NodeKeys | None:
+    async def _keys_after_step(self, held: NodeKeys, change: KeyRotation) -> NodeKeys | None:
         """Return this node's keys after its next step, or None if no node that has the new keys responds."""
         if change.step == "accept":
             new = await self._new_keys(held, change)
@@ -224,7 +224,7 @@ class KeyReplacementTask:
             return _newest(await self._others(key_holders(change, self._statuses(), self._view.authority.up())), held)
         return key_files.send(held) if change.step == "send" else key_files.refuse(held)
 
-    async def _new_keys(self, held: NodeKeys, change: KeyChange) -> SharedKeys | None:
+    async def _new_keys(self, held: NodeKeys, change: KeyRotation) -> SharedKeys | None:
         """Fetch the new keys from a node that already has them, or generate them if none has."""
         if held.coming is not None and held.coming.number == change.number:
             return held.coming  # this node got the new keys before its restart
@@ -286,7 +286,7 @@ class KeyReplacementTask:
             await self._take_newer(works=works)
 
     async def _take_newer(self, *, works: bool) -> None:
-        """Use newer keys that other nodes have sent. Raises OSError, ValueError and Damaged."""
+        """Use newer keys that other nodes have sent. Raises OSError, ValueError and CorruptData."""
         if not self._responses:
             return
         held = await in_thread(key_files.read_keys, self._directory)
@@ -328,4 +328,4 @@ def _newest(responses: Iterable[NodeKeys], held: NodeKeys) -> NodeKeys | None:
 
 
 def _accepted(held: NodeKeys) -> set[str]:
-    return set(certificates(held.node_authorities))
+    return set(split_pem_bundle(held.node_authorities))

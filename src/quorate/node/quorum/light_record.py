@@ -49,7 +49,7 @@ class LightAccess:
         self.record, self.won_record, self.reached, self.problem, self.doubt = None, None, False, "", True
 
     async def open(self, kind: LightKind, path: str) -> None:
-        """Use the light witness at the given path from now on. Raises Refused, Damaged, OSError."""
+        """Use the light witness at the given path from now on. Raises Refused, CorruptData, OSError."""
         if self._witness is None or (kind, path) != self._place:
             self.close()
             self._note_file = LightNoteFile(self._context.file_paths.light_note)

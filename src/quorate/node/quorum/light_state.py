@@ -44,7 +44,7 @@ class LightNoteFile:
     def __init__(self, path: Path) -> None:
         """Load the state from disk.
 
-        Raises Damaged if the file exists but is unreadable, because it is then unknown which records this node has
+        Raises CorruptData if the file exists but is unreadable, because it is then unknown which records this node has
         seen.
         """
         self._path = path

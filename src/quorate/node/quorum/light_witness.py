@@ -24,7 +24,7 @@ from quorate.core.quorum.light_witness import (
 )
 from quorate.core.quorum.light_witness_view import all_stopped_using_witness, has_head_start, wanted_holder
 from quorate.model import keys
-from quorate.model.base import Damaged, encode
+from quorate.model.base import CorruptData, encode
 from quorate.model.messages.message import with_kind
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, warning
@@ -65,7 +65,7 @@ EXPECTED_ERRORS: Final = (
     Refused,
     DiskNotResponding,
     OSError,
-    Damaged,
+    CorruptData,
 )
 
 
@@ -134,7 +134,7 @@ class LightWitnessTask:
         try:
             await self._access.open(kind, self._context.quorum_spec.path)
             await self._access.read()
-        except (Refused, Damaged, DiskNotResponding, OSError) as problem:
+        except (Refused, CorruptData, DiskNotResponding, OSError) as problem:
             log.warning("light witness", detail=f"the record could not be read before the start: {problem}")
             return False
         sole = not any(spec.votes for spec in self._context.nodes() if spec.node != self._context.node)

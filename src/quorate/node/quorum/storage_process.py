@@ -34,7 +34,7 @@ from quorate.core.quorum.storage_claims import (
     StorageControl,
     TakeControl,
 )
-from quorate.model.base import Damaged, Value, decode, encode, replace
+from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.problems import error
 from quorate.node.config.identity import write_file
 from quorate.node.config.paths import FilePaths
@@ -461,7 +461,7 @@ class QuorumStorageProcess:
             await in_thread(write_file, self._file_paths.quorum_seen, encode(self._note))
 
     def _read_note(self) -> StorageNote:
-        with contextlib.suppress(OSError, Damaged):
+        with contextlib.suppress(OSError, CorruptData):
             return decode(self._file_paths.quorum_seen.read_bytes(), StorageNote, str(self._file_paths.quorum_seen))
         return StorageNote()
 

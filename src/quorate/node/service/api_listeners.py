@@ -13,7 +13,7 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
 from quorate.certificates import load_library
-from quorate.model.base import Damaged, decode
+from quorate.model.base import CorruptData, decode
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, warning
 from quorate.model.records import WatchBatch
@@ -170,7 +170,7 @@ class ApiListeners:
         response = await self._forwarder.query(node, "/v1/keys", None)
         try:
             return decode(response, KeysResponse, node.name) if response is not None else None
-        except Damaged:
+        except CorruptData:
             return None
 
 

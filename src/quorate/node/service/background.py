@@ -12,7 +12,7 @@ from quorate.adapters.process.proc import start_time_ticks
 from quorate.control.queries.blocked import expulsion_limit_problems
 from quorate.model.backup.archive import BackupArchive
 from quorate.model.problems import Problem
-from quorate.model.records import Snapshot, WatchBatch
+from quorate.model.records import StoreSnapshot, WatchBatch
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member_age import MemberAge
 from quorate.node.etcd.member_health import MemberHealthTask
@@ -242,7 +242,7 @@ class BackgroundTasks:
 
         return await take_backup(self._api, "cluster", "scheduled")
 
-    async def _pack_snapshot(self, snapshot: Snapshot) -> BackupArchive:
+    async def _pack_snapshot(self, snapshot: StoreSnapshot) -> BackupArchive:
         """Pack the content of this node's cache into an archive."""
         await _load_backup_code()
         from quorate.control.backup.backup import build_archive

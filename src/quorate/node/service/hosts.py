@@ -27,7 +27,7 @@ from quorate.core.replication.durability import ActiveSetting, UseSetting
 from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, ReplicaState, Seal
 from quorate.model.base import replace
 from quorate.model.resources.copies import instance_id, stored_id
-from quorate.model.resources.replication import ALONE, Setting
+from quorate.model.resources.replication import ALONE, CommitQuorum
 from quorate.model.resources.workload import STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
 from quorate.node.service.decisions.loop import DaemonDecisions
 from quorate.node.service.decisions.outputs import SHARED, ReplicaOrder, host_of
@@ -191,7 +191,7 @@ class HostConnections:
         known = view.assignments.get(spec.group)
         number = known.record.number if known is not None else 0
 
-        def order(action: ReplicaAction, primary: int = 0, setting: Setting = ALONE) -> ReplicaStep:
+        def order(action: ReplicaAction, primary: int = 0, setting: CommitQuorum = ALONE) -> ReplicaStep:
             source = view.nodes[primary].record if primary in view.nodes else None
             return ReplicaStep(
                 spec.id,
@@ -235,7 +235,7 @@ class HostConnections:
         in_force = None
         if report.since is not None:
             members = tuple(sorted(numbers[name] for name in report.members if name in numbers))
-            in_force = ActiveSetting(setting=Setting(members=members, copies=report.copies), since=report.since)
+            in_force = ActiveSetting(setting=CommitQuorum(members=members, copies=report.copies), since=report.since)
         state = ReplicaState(
             number=report.number,
             data=report.data,

@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from quorate.model.base import Damaged, decode, encode
+from quorate.model.base import CorruptData, decode, encode
 from quorate.model.resources.node_check import LONG_PREFLIGHT_TIMEOUT_S, PreflightRequest, PreflightResult
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.own_programs import python_module
@@ -36,5 +36,5 @@ class NodeChecks:
         try:
             async with asyncio.timeout(timeout_s), self._slots:
                 return decode((await program.run()).output, PreflightResult, "answer")
-        except (TimeoutError, OSError, Damaged):
+        except (TimeoutError, OSError, CorruptData):
             return None

@@ -15,7 +15,7 @@ from typing import Final
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.core.group_data import name_problem
 from quorate.core.program_locks import MAX_LOCKS, ProgramLocks
-from quorate.model.base import Damaged, decode
+from quorate.model.base import CorruptData, decode
 from quorate.model.problems import error
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
@@ -57,7 +57,7 @@ class ProgramRequests:
         try:
             with belonging_to(self._threads):
                 return await self._handle(host, message)
-        except (StoreError, Damaged, TimeoutError) as problem:
+        except (StoreError, CorruptData, TimeoutError) as problem:
             return refusal(503, error("program_database_silent", problem=str(problem) or "it does not respond in time"))
         except Exception as fault:  # noqa: BLE001 - a request of a program must not end the service
             log.warning("program request", detail=f"{message.request.method} {message.request.path}: {fault!r}")

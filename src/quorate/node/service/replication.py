@@ -13,9 +13,9 @@ from typing import Final
 from quorate.core.authority.forced_epoch import timeline_of
 from quorate.core.network.discovery import initial_networks
 from quorate.model import keys
-from quorate.model.base import Damaged, decode, encode
+from quorate.model.base import CorruptData, decode, encode
 from quorate.model.membership import CoordinatorRecord
-from quorate.model.records import Absent, Put, Snapshot, WatchBatch, Write
+from quorate.model.records import Absent, Put, StoreSnapshot, WatchBatch, Write
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -86,11 +86,11 @@ class Watcher:
             self._decisions.watched(batch.position, batch.changes)
             self._notify(batch)
 
-    def _is_replaced(self, snapshot: Snapshot) -> bool:
+    def _is_replaced(self, snapshot: StoreSnapshot) -> bool:
         found = snapshot.get(keys.COORDINATOR)
         try:
             epoch = decode(found.value if found else b"", CoordinatorRecord).epoch
-        except Damaged:
+        except CorruptData:
             return False  # the cluster was not formed yet, or the status reports the corruption
         return timeline_of(epoch) < timeline_of(self._context.known_epoch)
 

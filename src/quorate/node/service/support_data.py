@@ -180,7 +180,7 @@ class _Reader(LocalValue):
 
 def without_secrets(text: str, secrets: SecretMask) -> str:
     """Return the text with these secrets and all private keys replaced by `***`."""
-    return secrets.hide(_PRIVATE_KEY.sub("***", text))
+    return secrets.mask(_PRIVATE_KEY.sub("***", text))
 
 
 def _logged_lines(directory: Path, request: ResourceLogRequest) -> Iterator[LogLine]:

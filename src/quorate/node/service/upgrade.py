@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 from quorate.core.membership.upgrade_order import next_upgrade, pending_upgrade
 from quorate.core.membership.versions import incompatibility, software_of
 from quorate.files.path_rights import change_problem
-from quorate.model.base import Damaged, decode, replace
+from quorate.model.base import CorruptData, decode, replace
 from quorate.model.problems import Refused
 from quorate.model.versions import Software
 from quorate.node.context import NodeContext
@@ -137,7 +137,7 @@ class UpgradeTask:
         output = await _run(python, START_TIMEOUT_S, "quorate.node.service.trial_start")
         try:
             offered = decode(output.splitlines()[-1], Software, "software")
-        except (Damaged, IndexError) as problem:
+        except (CorruptData, IndexError) as problem:
             raise Refusal(f"the next release does not say which release it is: {problem}") from problem
         if why := incompatibility(self._context.view, self._context.node, offered):
             raise Refusal(why)

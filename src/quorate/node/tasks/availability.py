@@ -16,7 +16,7 @@ from quorate.core.incidents.availability import ALIVE_INTERVAL_S, changed_record
 from quorate.core.incidents.interruptions import InterruptionRecorder
 from quorate.model import keys
 from quorate.model.availability import GroupAvailability, LastCoordinator
-from quorate.model.base import Damaged, decode, encode
+from quorate.model.base import CorruptData, decode, encode
 from quorate.model.records import Delete, Put, Unchanged, Write
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -93,6 +93,6 @@ class AvailabilityTask:
                 else:
                     group = item.key.removeprefix(keys.AVAILABILITY)
                     self._known[group] = decode(item.value, GroupAvailability, item.key)
-            except Damaged as damaged:
+            except CorruptData as damaged:
                 log.info("availability", detail=f"a damaged record is replaced: {damaged}")
         record_quorum_loss(self._view, self.recorder, self._known, last, wall_s)

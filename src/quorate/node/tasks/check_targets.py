@@ -12,8 +12,8 @@ from typing import Final, assert_never
 from quorate.adapters.kernel.interfaces import RouteSocket
 from quorate.adapters.kernel.ping import ping
 from quorate.files.path_rights import RUN_REMEDY, command_problem
-from quorate.model.amounts import amount_text, size_text
-from quorate.model.checks import CheckSpec, FreeCheck, LinkCheck, PingCheck, read_target
+from quorate.model.amounts import format_amount, format_size
+from quorate.model.checks import CheckSpec, FreeSpaceCheck, LinkCheck, PingCheck, parse_target
 from quorate.model.resources.health_check import CommandCheck, HttpCheck, TcpCheck
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
@@ -52,12 +52,12 @@ class CheckTargets:
             async with asyncio.timeout(self._timeout_s):
                 return await self._try(text)
         except (TimeoutError, DiskNotResponding):
-            return f"no response within {amount_text(self._spec.timeout_ms, 'ms')}"
+            return f"no response within {format_amount(self._spec.timeout_ms, 'ms')}"
         except Exception as cause:  # noqa: BLE001 - otherwise the last result would stay for ever
             return failure_reason(cause)
 
     async def _try(self, text: str) -> str:
-        match target := read_target(text):
+        match target := parse_target(text):
             case None:
                 return "it has a wrong form"
             case HttpCheck(url):
@@ -68,7 +68,7 @@ class CheckTargets:
                 await ping(address)
             case LinkCheck(interface):
                 return _link_problem(interface)
-            case FreeCheck():
+            case FreeSpaceCheck():
                 return await self._threads[text].run(partial(_space_problem, target))
             case CommandCheck(arguments):
                 return await self._threads[text].run(
@@ -85,12 +85,12 @@ def _link_problem(name: str) -> str:
     return "there is no such interface" if link is None else "" if link.has_link else "the interface has no link"
 
 
-def _space_problem(target: FreeCheck) -> str:
+def _space_problem(target: FreeSpaceCheck) -> str:
     disk = os.statvfs(target.directory)
     free, used = disk.f_bavail * disk.f_frsize, (disk.f_blocks - disk.f_bfree) * disk.f_frsize
     percent = 100 * free // max(free + used, 1)
     is_enough = free >= target.size_bytes and percent >= target.percent
-    return "" if is_enough else f"only {size_text(free)} ({percent} %) are free"
+    return "" if is_enough else f"only {format_size(free)} ({percent} %) are free"
 
 
 def _command_problem(arguments: tuple[str, ...], user: str, timeout_s: float) -> str:

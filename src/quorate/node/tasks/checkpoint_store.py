@@ -16,7 +16,7 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.backup.checkpoint import CHUNK_BYTES, CheckpointState
-from quorate.model.base import Damaged, LocalValue, decode, encode, replace
+from quorate.model.base import CorruptData, LocalValue, decode, encode, replace
 from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
 from quorate.model.resources.copies import stored_id
 from quorate.ports.store import Store
@@ -37,7 +37,7 @@ class StoredCheckpoint(LocalValue):
 async def read_stored_checkpoint(store: Store, resource: str, own: str) -> StoredCheckpoint:
     """Return the record and the content of a checkpoint, both read at the same revision.
 
-    Raises StoreUnavailable, StoreAlarm, Damaged.
+    Raises StoreUnavailable, StoreAlarm, CorruptData.
     """
     key = keys.checkpoint(resource, own)
     snapshot = await store.read(
@@ -51,11 +51,11 @@ async def read_stored_checkpoint(store: Store, resource: str, own: str) -> Store
     for number in range(state.chunks):
         chunk = snapshot.get(keys.checkpoint_chunk(resource, own, state.slot, number))
         if chunk is None:
-            raise Damaged(key, f"part {number + 1} of {state.chunks} is missing")
+            raise CorruptData(key, f"part {number + 1} of {state.chunks} is missing")
         parts.append(chunk.value)
     content = b"".join(parts)
     if len(content) != state.size_bytes:
-        raise Damaged(key, f"it has {len(content)} bytes instead of {state.size_bytes}")
+        raise CorruptData(key, f"it has {len(content)} bytes instead of {state.size_bytes}")
     return StoredCheckpoint(state, item.mod_revision, content)
 
 

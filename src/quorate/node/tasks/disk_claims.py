@@ -36,7 +36,7 @@ class DiskClaims(Value, frozen=True, kw_only=True):
 
 
 async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, str]) -> ProgramAnswer:
-    """Replace a resource's claims, or refuse. `disks` maps devices to UUIDs. Raises StoreError and Damaged."""
+    """Replace a resource's claims, or refuse. `disks` maps devices to UUIDs. Raises StoreError and CorruptData."""
     quorum = context.quorum_spec
     for device in disks if quorum.kind == "block_device" else ():
         if await in_thread(_is_same_device, device, quorum.path):

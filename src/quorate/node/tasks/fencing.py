@@ -31,7 +31,7 @@ from quorate.core.fencing.targets import (
 )
 from quorate.core.reasons import node_name
 from quorate.model import keys
-from quorate.model.base import Damaged, decode
+from quorate.model.base import CorruptData, decode
 from quorate.model.fencing import FenceAction, FenceAttempt, FenceDevice
 from quorate.model.membership import MemberRecord
 from quorate.model.messages.message import with_kind
@@ -164,7 +164,7 @@ class FencingTask:
         try:
             item = (await self._store.read(keys=[key])).get(key)
             record = decode(item.value, MemberRecord, key) if item is not None else None
-        except (StoreError, Damaged) as problem:
+        except (StoreError, CorruptData) as problem:
             log.info("fencing", detail=f"node {target.node} is not fenced, because its state is not known: {problem}")
             return False
         return record is not None and is_unchanged(record, target)

@@ -21,7 +21,7 @@ from quorate.model.base import MutableState, encode
 from quorate.model.problems import Problem, error, quoted
 from quorate.model.records import Absent, Guard, Put, Unchanged
 from quorate.model.resources.copies import stored_id
-from quorate.model.resources.group_data import GroupData, StoredValue, group_data_in
+from quorate.model.resources.group_data import GroupData, StoredValue, read_group_data
 from quorate.node.context import NodeContext
 from quorate.node.tasks.checkpoint_store import owner_guards
 from quorate.ports.store import OutcomeUnknown
@@ -81,7 +81,7 @@ class GroupKeys:
         self._rates: dict[tuple[_Writer, str], _Rate] = {}
 
     async def handle(self, resource: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
-        """Handle a request for a group's keys or a resource's values. Raises StoreError and Damaged."""
+        """Handle a request for a group's keys or a resource's values. Raises StoreError and CorruptData."""
         known = self._context.view.resources.get(resource)
         if known is None:
             return refusal(409, error("assignment_over"))
@@ -127,7 +127,7 @@ class GroupKeys:
     async def handle_attribute(
         self, resource: str, request: ProgramRequest, request_id: str, *, stands_by: bool = False
     ) -> ProgramAnswer:
-        """Handle an OCF agent's request for a node attribute. Raises StoreError and Damaged.
+        """Handle an OCF agent's request for a node attribute. Raises StoreError and CorruptData.
 
         With `stands_by`, the agent runs a standby, and can change only this node's attributes.
         """
@@ -165,7 +165,7 @@ class GroupKeys:
         """Return the record with this store key, and its revision, which is None if there is no record."""
         snapshot = await self._context.store.read(keys=(key,), timeout_s=STORE_TIMEOUT_S)
         item = snapshot.get(key)
-        return group_data_in(snapshot, key), item.mod_revision if item is not None else None
+        return read_group_data(snapshot, key), item.mod_revision if item is not None else None
 
     async def _write(
         self,

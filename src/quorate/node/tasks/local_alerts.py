@@ -19,7 +19,7 @@ from quorate.core.alerts import Phase, alert_of, with_result
 from quorate.core.local_alerts import START_HOLD_S, LocalAlerts, describe_local_state, has_coordinator, is_sender
 from quorate.model import keys
 from quorate.model.alerts import Alert, AlertReceiver
-from quorate.model.base import Damaged, decode, encode, replace
+from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.change_id import RANDOM_BYTES, create_change_id
 from quorate.model.problems import Problem, Severity, error
 from quorate.node.config.identity import write_file
@@ -32,7 +32,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 
 DISK_TIMEOUT_S: Final = 2.0
-_FILE_ERRORS: Final = (OSError, DiskNotResponding, Damaged)
+_FILE_ERRORS: Final = (OSError, DiskNotResponding, CorruptData)
 
 
 class LocalAlertTask:
@@ -173,6 +173,6 @@ class LocalAlertTask:
             log.warning("alert", detail="nobody is told: this node has no usable snapshot of the cluster database")
         else:
             for entry in (entry for entry in snapshot.entries if entry.key.startswith(keys.SPEC_ALERT)):
-                with contextlib.suppress(Damaged):
+                with contextlib.suppress(CorruptData):
                     found.append(decode(entry.value, AlertReceiver))
         self._copied = found

@@ -20,9 +20,9 @@ from typing import Final
 from quorate.adapters.backup_files import read_backup, write_backup
 from quorate.model import keys
 from quorate.model.backup.archive import Backup, BackupArchive, BackupManifest
-from quorate.model.base import Damaged
+from quorate.model.base import CorruptData
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.records import Snapshot
+from quorate.model.records import StoreSnapshot
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
@@ -43,7 +43,7 @@ READ_TIMEOUT_S: Final = 10.0
 class StoreSnapshotTask:
     """Keeps a snapshot of the store on this node's disk. `pack` turns a read of the store into an archive."""
 
-    def __init__(self, context: NodeContext, pack: Callable[[Snapshot], Awaitable[BackupArchive]]) -> None:
+    def __init__(self, context: NodeContext, pack: Callable[[StoreSnapshot], Awaitable[BackupArchive]]) -> None:
         self._context, self._view = context, context.view
         self._store = context.store
         self._path = path = context.file_paths.store_snapshot
@@ -101,7 +101,7 @@ class StoreSnapshotTask:
         now = await self._store.read(prefixes=keys.CACHED, timeout_s=READ_TIMEOUT_S)
         return lacks_changes(now, self._cluster_id, previous)
 
-    async def _compare(self, now: Snapshot) -> None:
+    async def _compare(self, now: StoreSnapshot) -> None:
         """Compare the previous daemon's snapshot with the store once, before it is replaced."""
         if self._compared:
             return
@@ -131,7 +131,7 @@ class StoreSnapshotTask:
                     self._archived = self.rollback_problem = None
 
 
-def _archive_newer_snapshot(path: Path, now: Snapshot, cluster_id: str) -> tuple[Path, BackupManifest] | None:
+def _archive_newer_snapshot(path: Path, now: StoreSnapshot, cluster_id: str) -> tuple[Path, BackupManifest] | None:
     """Archive the previous snapshot if the store lacks changes that it has.
 
     Return the newest archived snapshot, or None if there is none.
@@ -150,12 +150,12 @@ def _archive_newer_snapshot(path: Path, now: Snapshot, cluster_id: str) -> tuple
 
 def read_store_snapshot(path: Path) -> Backup | None:
     """Read a store snapshot, or return None if it is missing or corrupt."""
-    with contextlib.suppress(Refused, Damaged):  # a missing or corrupt snapshot proves nothing
+    with contextlib.suppress(Refused, CorruptData):  # a missing or corrupt snapshot proves nothing
         return read_archive(read_backup(path), str(path))
     return None
 
 
-def lacks_changes(now: Snapshot, cluster_id: str, previous: Backup) -> bool:
+def lacks_changes(now: StoreSnapshot, cluster_id: str, previous: Backup) -> bool:
     """Return True if the store lacks changes that an earlier snapshot has.
 
     A key last written before the snapshot must have the same value in both. Otherwise the cluster was started from

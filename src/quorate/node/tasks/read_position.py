@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.model import keys
-from quorate.model.base import Damaged, Value, decode, encode
+from quorate.model.base import CorruptData, Value, decode, encode
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.log import log
@@ -81,5 +81,5 @@ class ReadPositionTask:
 def _load(path: Path) -> ReadPosition | None:
     try:
         return decode(path.read_bytes(), ReadPosition, str(path))
-    except (OSError, Damaged):
+    except (OSError, CorruptData):
         return None

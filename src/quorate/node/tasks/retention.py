@@ -12,10 +12,10 @@ from typing import Final
 
 from quorate.core.history_retention import HistoryRef, records_to_delete, tokens_to_delete
 from quorate.model import keys
-from quorate.model.base import Damaged, decode, encode
+from quorate.model.base import CorruptData, decode, encode
 from quorate.model.enrolment import TokenRecord
 from quorate.model.history import HistoryFloor
-from quorate.model.records import Delete, Put, Snapshot, Unchanged, Write
+from quorate.model.records import Delete, Put, StoreSnapshot, Unchanged, Write
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
@@ -83,13 +83,13 @@ class RetentionTask:
             )
 
 
-def _tokens(snapshot: Snapshot) -> list[tuple[str, TokenRecord]]:
+def _tokens(snapshot: StoreSnapshot) -> list[tuple[str, TokenRecord]]:
     """Return the readable tokens. Corrupt ones are not deleted, so that an operator can examine them."""
     found = []
     for item in snapshot.items:
         if item.key.startswith(keys.TOKEN):
             try:
                 found.append((item.key, decode(item.value, TokenRecord, item.key)))
-            except Damaged:
+            except CorruptData:
                 continue
     return found

@@ -15,7 +15,7 @@ from quorate.adapters.systemd import SystemdFailed
 from quorate.files.unit_permissions import install_drop_ins, permission_path
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.resources.unit_forms import UnitForm
+from quorate.model.resources.unit_forms import UnitAnalysis
 from quorate.model.resources.units import UnitsStatus, UnitState, is_needed_by_machine, unit_of
 from quorate.model.resources.workload import wants_online
 from quorate.node.context import NodeContext
@@ -92,7 +92,7 @@ class UnitControlTask:
         needs_stop = {unit: form.needs_stop for unit, form in forms.items() if form.needs_stop}
         return replace(reported, units=states, unusable=unusable, needs_stop=needs_stop)
 
-    async def _stop(self, unit: str, form: UnitForm) -> bool:
+    async def _stop(self, unit: str, form: UnitAnalysis) -> bool:
         """Stop a unit that runs outside of the cluster. Return False if the stop has not finished yet."""
         is_first_attempt = unit not in self._stopping
         if is_first_attempt:
@@ -124,7 +124,7 @@ class UnitControlTask:
         return await write_report(context, "units", known, status)
 
 
-async def _runs_outside(unit: str, form: UnitForm, *, runs: bool) -> bool:
+async def _runs_outside(unit: str, form: UnitAnalysis, *, runs: bool) -> bool:
     """Return True if the unit, or a unit that belongs to it, runs although the cluster has not started it."""
     if permission_path(unit).exists():
         return False

@@ -16,7 +16,7 @@ from quorate.core.leftovers import is_in_maintenance
 from quorate.core.unmanaged import Action, LeaseState, server_problems, servers_report, vm_action
 from quorate.files.processes import send_signal
 from quorate.model import keys
-from quorate.model.base import Damaged, Value, decode, encode, replace
+from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.problems import Problem
 from quorate.model.resources.unmanaged import MACHINE_TYPE, ServersStatus, UnmanagedServer
 from quorate.model.resources.workload import ResourceSpec, should_be_online
@@ -86,7 +86,7 @@ class UnmanagedServerTask:
     async def load(self) -> None:
         """Read the list of servers from the disk, if that is possible."""
         file = self._context.file_paths.watched_servers
-        with contextlib.suppress(OSError, Damaged, DiskNotResponding):
+        with contextlib.suppress(OSError, CorruptData, DiskNotResponding):
             self._watches = self._watches or decode(await self._disk.run(file.read_bytes), dict[str, Watch], str(file))
 
     async def run(self) -> None:

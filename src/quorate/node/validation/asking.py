@@ -14,7 +14,7 @@ from quorate.core.validation.measurements import Measurements
 from quorate.core.validation.networks import common_networks
 from quorate.core.validation.storage import unused_disks
 from quorate.model.base import LocalValue, encode, replace
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 from quorate.node.config.settings import Settings
 from quorate.node.validation.conversation import TIMEOUT_S, Conversation, Silent
 from quorate.node.validation.dialogue import HeardProbes, Listening
@@ -56,7 +56,7 @@ async def measure_machines(
     keys, secret = dict.fromkeys(storage, ""), secrets.token_hex(16)
     locks, worker = SharedLocks(keys, secret), Worker("the shared storage", TIMEOUT_S)
     openings = {f"{name}'" if name in nodes else name: opening for name, opening in openings.items()}
-    say(f"asking {counted(len(openings), 'machine')}: {', '.join(openings)}")
+    say(f"asking {pluralize(len(openings), 'machine')}: {', '.join(openings)}")
     conversations: list[Conversation] = []
     silent: dict[str, str] = {}
 
@@ -123,7 +123,7 @@ async def _measure_paths(
     if not free or len(facts) < 2:
         return Measurements({}), None
     networks = {name: found for name, found in common_networks(facts).items() if found.keys() & free.keys()}
-    say(f"testing {counted(len(networks), 'network')} between the machines: {', '.join(networks) or 'none'}")
+    say(f"testing {pluralize(len(networks), 'network')} between the machines: {', '.join(networks) or 'none'}")
     plan = ProbePlan(
         own=-1,
         secret=secret,

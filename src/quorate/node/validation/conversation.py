@@ -7,7 +7,7 @@ import contextlib
 from collections.abc import Sequence
 from typing import Final, TypeVar
 
-from quorate.model.base import Damaged, Value, decode
+from quorate.model.base import CorruptData, Value, decode
 from quorate.node.validation.dialogue import LINE_LIMIT_BYTES
 from quorate.runtime.child_programs import start_owned, stop_owned
 from quorate.runtime.process_setup import callers_environment
@@ -45,7 +45,7 @@ class Conversation:
                 return decode(line, kind, "answer")
         except TimeoutError:
             raise Silent(f"no response within {TIMEOUT_S:.0f} s") from None
-        except (Damaged, ValueError) as problem:
+        except (CorruptData, ValueError) as problem:
             raise Silent(f"its response cannot be read: {problem}") from problem
         except OSError as problem:
             raise Silent(str(problem)) from problem

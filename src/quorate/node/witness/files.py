@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from quorate.files.paths import fsync_directory
-from quorate.model.base import Damaged, LocalValue, decode, encode
+from quorate.model.base import CorruptData, LocalValue, decode, encode
 from quorate.model.problems import Refused, error, quoted, similar_name
 from quorate.model.quorum.witness_host import WitnessKeys, WitnessRecord
 from quorate.node.config.identity import write_file
@@ -50,7 +50,7 @@ class WitnessDirectory(LocalValue):
         """Read the cluster's record. Raises Refused if it is corrupt."""
         try:
             return decode(self.record_path.read_bytes(), WitnessRecord, str(self.record_path))
-        except (OSError, Damaged) as problem:
+        except (OSError, CorruptData) as problem:
             where, cluster = str(self.record_path), self.path.name
             raise Refused(
                 [error("witness_record_damaged", where=where, cluster_id=cluster, problem=problem)]

@@ -18,7 +18,7 @@ from quorate.api.forwarding import Forwarder
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.core.authority.messages import Heard, Peer
 from quorate.core.quorum.member_age import StartDecision, decide_start, detect_local_rollback, reason_to_stop
-from quorate.model.base import Damaged, decode, encode
+from quorate.model.base import CorruptData, decode, encode
 from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.quorum.member_log import MemberLog
 from quorate.model.quorum.witness_host import WitnessedNode, WitnessLog
@@ -97,6 +97,6 @@ class WitnessMemberAge:
             async with asyncio.timeout(REQUEST_TIMEOUT_S):
                 status, response = await self._forwarder.forward(node, "POST", "/v1/witness-log", body, None)
             found = decode(response, WitnessLog, node.name) if status == HTTPStatus.OK else None
-        except (TemporarilyRefused, ChangeOutcomeUnknown, OSError, Damaged):
+        except (TemporarilyRefused, ChangeOutcomeUnknown, OSError, CorruptData):
             return None
         return MemberLog(found.member, found.last_entry) if found is not None else None

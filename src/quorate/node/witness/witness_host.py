@@ -51,7 +51,7 @@ from quorate.core.quorum.witness_host import (
 )
 from quorate.files import key_names
 from quorate.model import keys
-from quorate.model.base import Damaged, decode, encode, replace
+from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.etcd_versions import EtcdVersions
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
@@ -368,7 +368,7 @@ class WitnessedCluster:
             response = await own.range(RangeRequest(key=of_cluster, serializable=True), timeout_s=CHECK_INTERVAL_S)
             profile = next((decode(found.value, ClusterSpec).profile for found in response.kvs), self._record.profile)
             running, data = parse_versions((await own.http_get(self._own_endpoint, "/version")).encode())
-        except (EtcdError, Damaged):
+        except (EtcdError, CorruptData):
             return  # no member runs on this machine now, or the member has no data yet
         etcd = EtcdVersions(data=data, members={self._record.name: running}) if data else self._record.etcd
         if nodes and (learned := replace(self._record, nodes=nodes, profile=profile, etcd=etcd)) != self._record:

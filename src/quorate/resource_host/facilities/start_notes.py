@@ -16,7 +16,7 @@ from typing import Literal
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.files.paths import create_directory, write_file
 from quorate.files.start_notes import SUFFIX, marker_path, noted_resources
-from quorate.model.base import Damaged, Value, decode, encode, replace
+from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.wire.host_channel import Open
 
 AgentAction = Literal["probe", "stop if found", "undo"]
@@ -73,7 +73,7 @@ class StartNotes:
     def read(self, resource_id: str) -> StartNote | None:
         """Return the marker of a resource, or None if there is no readable one."""
         for path in (self._mark(resource_id), self._directory / f"{resource_id}{SUFFIX}"):
-            with contextlib.suppress(OSError, Damaged):
+            with contextlib.suppress(OSError, CorruptData):
                 return decode(path.read_bytes(), StartNote)
         return None
 

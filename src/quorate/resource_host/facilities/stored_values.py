@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from http import HTTPStatus
 from typing import Final
 
-from quorate.model.base import Damaged, Value, decode
+from quorate.model.base import CorruptData, Value, decode
 from quorate.model.problems import Problem
 from quorate.runtime.overriding import override
 from quorate.sdk.stored_values import NotStored, StoredValues
@@ -51,6 +51,6 @@ def refusal_message(response: ProgramAnswer) -> str:
     """Return why the daemon has rejected a request."""
     try:
         problems = decode(response.body, _Refusal, "answer").problems
-    except Damaged:
+    except CorruptData:
         problems = ()
     return "; ".join(problem.what for problem in problems) or f"status {response.status}"

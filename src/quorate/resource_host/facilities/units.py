@@ -25,7 +25,7 @@ from quorate.adapters import systemd
 from quorate.adapters.systemd import SystemdFailed, UnitStatus
 from quorate.files.control_groups import cgroup_directory, freeze, processes_in
 from quorate.files.unit_permissions import allow_start, forbid_start, stop_list_path, write_stop_list
-from quorate.model.resources.unit_forms import UnitForm
+from quorate.model.resources.unit_forms import UnitAnalysis
 from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.facilities.unit_stop import stop_completely
 from quorate.runtime.child_programs import ChildProgram
@@ -161,7 +161,7 @@ class HostedUnits(Units):
             except UnitFailed as problem:
                 raise OSError(str(problem)) from problem
 
-    async def _examine(self, unit: str) -> tuple[UnitStatus, UnitForm]:
+    async def _examine(self, unit: str) -> tuple[UnitStatus, UnitAnalysis]:
         try:
             return await systemd.inspect_unit(unit)
         except SystemdFailed as problem:

@@ -11,7 +11,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final, assert_never
 
-from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, read_health_check
+from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, parse_health_check
 from quorate.resource_host.outages import Outages
 from quorate.resource_host.type_code import Allowance, readable
 from quorate.runtime.clock import boot_time_s, paused_s, running_time_s
@@ -109,7 +109,7 @@ async def try_health_check(spec: Open, processes: Processes) -> str:
 
 
 async def _check(spec: Open, processes: Processes) -> None:
-    match read_health_check(spec.health_check):
+    match parse_health_check(spec.health_check):
         case None:
             raise HealthCheckFailed("the check has a wrong form")
         case HttpCheck(url):

@@ -81,7 +81,7 @@ class HostedReplica:
     """Executes the newest step for one replica, and reports the replica's state."""
 
     def __init__(self, resource_id: str, kind: ReplicatedType, file: Path, calls: TypeCalls, host: ReplicaHost) -> None:
-        """Load the replica's persistent state. Raises OSError or Damaged."""
+        """Load the replica's persistent state. Raises OSError or CorruptData."""
         self.runs = False
         """True if a standby's programs may be running."""
         self._resource_id, self._type, self._file, self._calls, self._host = resource_id, kind, file, calls, host

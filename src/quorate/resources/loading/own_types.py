@@ -25,7 +25,7 @@ from typing import Final
 import msgspec
 
 from quorate.files.path_rights import change_problem
-from quorate.model.base import Damaged, Value, decode, encode, prepared, replace
+from quorate.model.base import CorruptData, Value, decode, encode, prepare_type, replace
 from quorate.model.problems import has_errors, quoted
 from quorate.model.resources.registered_type import TYPE_NAME, version_of
 from quorate.model.resources.resource_type import Manifest, check_manifest
@@ -203,7 +203,7 @@ def _checked(place: Path | str, load: Callable[[], object]) -> type[ResourceType
         # Authors can pass values of any type. The round trip validates them and converts strings such as kind="integer"
         # to enum members.
         found.manifest = decode(encode(found.manifest), Manifest, "manifest")
-    except (Damaged, TypeError) as problem:
+    except (CorruptData, TypeError) as problem:
         raise TypeUnusable(f"the manifest in {place} has a value of a wrong type: {problem}") from problem
     faults = check_manifest(found.manifest)
     if has_errors(faults):
@@ -260,7 +260,7 @@ def _run_reader(*arguments: str, code: bytes = b"") -> ManifestResult:
         .output
     )
     try:
-        return msgspec.json.decode(text, type=prepared(ManifestResult))
+        return msgspec.json.decode(text, type=prepare_type(ManifestResult))
     except msgspec.DecodeError:
         raise _NoResponse from None
 

@@ -21,7 +21,7 @@ from collections.abc import Mapping
 from typing import Final
 from xml.etree import ElementTree as ET
 
-from quorate.model.base import Damaged, LocalValue, Value, decode, encode, replace
+from quorate.model.base import CorruptData, LocalValue, Value, decode, encode, replace
 from quorate.model.resources.agents import agent_instance
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AGENT_TYPES
@@ -274,7 +274,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         stored = await self.context.stored_values.read(self._key)
         try:
             self._followed = decode(stored, Followed, self._key) if stored is not None else Followed()
-        except Damaged as problem:
+        except CorruptData as problem:
             raise ResourceFailed(str(problem)) from problem
 
     async def _write_followed(self, nodes: tuple[str, ...], until: tuple[int, int]) -> None:

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.paths import locate_file, write_file
-from quorate.model.base import Damaged, Value, decode, encode, replace
+from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.resources.postgresql.folders import Directories
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.server import Server
@@ -133,7 +133,7 @@ class Changes:
 
     async def _read_note(self) -> None:
         if (file := self._file()) is not None:
-            with contextlib.suppress(OSError, Damaged, DiskNotResponding):
+            with contextlib.suppress(OSError, CorruptData, DiskNotResponding):
                 note = self._noted = decode(await self._disk.run(file.read_bytes), _Note)
                 self._started, self._working, self._tried = note.started, note.working, note.refused
                 self.problem = note.problem

@@ -7,7 +7,7 @@ import contextlib
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Final
 
-from quorate.model.amounts import size_text
+from quorate.model.amounts import format_size
 from quorate.resources.existing_data import another_database
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql.configuration import MAIN, connection, slot_name
@@ -260,7 +260,7 @@ class Rebuilder:
             await asyncio.sleep(PROGRESS_S)
             with contextlib.suppress(QueryFailed):
                 for sent, total in await self._query(primary, BASE_BACKUP_PROGRESS, timeout_s=QUERY_TIMEOUT_S):
-                    self.progress = f"{detail}: {100 * int(sent) // int(total)} % of {size_text(int(total))}"
+                    self.progress = f"{detail}: {100 * int(sent) // int(total)} % of {format_size(int(total))}"
 
     async def _run(self, detail: str, program: str, *arguments: str) -> CallEnd:
         self.progress = detail

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.model.amounts import size_text
+from quorate.model.amounts import format_size
 from quorate.resources.postgresql.configuration import SLOT_PREFIX
 from quorate.resources.postgresql.server import Server
 from quorate.runtime.clock import running_time_s
@@ -58,7 +58,7 @@ class Slots:
             elif is_lost == "t":
                 problems.append(f"the slot {name} has lost its WAL; drop it, and set up its client again")
             elif is_active == "f" and held and room and int(held) > int(room):
-                size = size_text(int(held))
+                size = format_size(int(held))
                 problems.append(
                     f"no client uses the slot {name}, which holds {size} of WAL; drop it if it is forgotten"
                 )

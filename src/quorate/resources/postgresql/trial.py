@@ -12,7 +12,7 @@ import re
 from pathlib import Path
 from typing import Final
 
-from quorate.model.amounts import size_text
+from quorate.model.amounts import format_size
 from quorate.model.resources.node_check import VALUES_WORK, NodeCheck
 from quorate.resources.postgresql.backups.option_checks import check_options, check_schedules
 from quorate.resources.postgresql.configuration import setting_lines
@@ -73,7 +73,7 @@ def static_errors(settings: Settings) -> str:
     if size := re.fullmatch(r"(\d+) *(|kB|MB|GB|TB)", given.get("shared_buffers", "")):
         memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
         if int(size[1]) << _SHIFTS[size[2]] >= memory:
-            faults.append(f"shared_buffers is larger than the memory of the node, which has {size_text(memory)}")
+            faults.append(f"shared_buffers is larger than the memory of the node, which has {format_size(memory)}")
     if settings.wal_folder and Path(settings.wal_folder).is_relative_to(settings.data_folder):
         faults.append("wal_folder must be outside of data_folder")
     for option in settings.initdb_options:

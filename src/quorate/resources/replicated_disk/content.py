@@ -9,7 +9,7 @@ from __future__ import annotations
 import struct
 from typing import Final, Literal
 
-from quorate.model.amounts import size_text
+from quorate.model.amounts import format_size
 from quorate.model.base import LocalValue, Value
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
@@ -99,8 +99,8 @@ def choose_resync(
     """
     if content.usable_bytes < source.size_bytes:
         raise CannotComeOnlineHere(
-            f"{device} is too small: it has room for {size_text(max(content.usable_bytes, 0))}, and the replicated "
-            f"disk has {size_text(source.size_bytes)}. Enlarge it by {source.size_bytes - content.usable_bytes} bytes "
+            f"{device} is too small: it has room for {format_size(max(content.usable_bytes, 0))}, and the replicated "
+            f"disk has {format_size(source.size_bytes)}. Enlarge it by {source.size_bytes - content.usable_bytes} bytes "
             "at least, or set device for this node to another disk"
         )
     own, other = content.metadata, source.ancestry

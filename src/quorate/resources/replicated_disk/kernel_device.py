@@ -19,7 +19,7 @@ from typing import Final, TypeVar
 
 from quorate.files import drbd
 from quorate.files.paths import create_directory, write_file
-from quorate.model.base import Damaged, Value, decode, encode, replace
+from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.resources.replicated_disks import device_of
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.packages import install_step
@@ -121,7 +121,7 @@ class KernelDevice(Device):
             return decode(text, _Noted, str(self._note)).note
         except FileNotFoundError:
             return "new"
-        except Damaged:
+        except CorruptData:
             return "failed"
 
     @override

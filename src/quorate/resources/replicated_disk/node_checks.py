@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files import drbd
-from quorate.model.amounts import size_text
+from quorate.model.amounts import format_size
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.replicated_disks import device_of
 from quorate.resources.packages import install_step
@@ -38,7 +38,7 @@ def content_checks(content: Content, settings: Settings, node: str) -> tuple[Nod
     """Return the checks of the backing disk's size and contents."""
     words = f"the disk {settings.device} can be used"
     if content.size_bytes < SMALLEST_BYTES:
-        return (_check("disk_usable", "device", words, f"it is smaller than {size_text(SMALLEST_BYTES)}"),)
+        return (_check("disk_usable", "device", words, f"it is smaller than {format_size(SMALLEST_BYTES)}"),)
     if settings.takes_over_from(node):
         return (_check("disk_usable", "device", words, take_over_fault(content)),)
     if settings.take_over_from:
@@ -46,7 +46,7 @@ def content_checks(content: Content, settings: Settings, node: str) -> tuple[Nod
     size = NodeCheck(
         code="disk_size",
         property="device",
-        words=f"the size of the disk is {size_text(content.size_bytes)} ({content.size_bytes:,} bytes)",
+        words=f"the size of the disk is {format_size(content.size_bytes)} ({content.size_bytes:,} bytes)",
         passed=True,
         if_different="both must have the same size; create a partition or a logical volume on the larger one",
     )

@@ -7,7 +7,7 @@ from functools import cached_property
 from typing import Final
 
 from quorate.files.drbd import Status
-from quorate.model.base import Damaged, decode, encode
+from quorate.model.base import CorruptData, decode, encode
 from quorate.model.resources.replicated_disks import port_of
 from quorate.resources.replicated_disk.content import Metadata
 from quorate.resources.replicated_disk.device import Device
@@ -160,7 +160,7 @@ class DiskReplica(ReplicatedType):
         stored = await self.context.stored_values.read(PAIR)
         try:
             return decode(stored, Pair, PAIR) if stored is not None else Pair()
-        except Damaged as problem:
+        except CorruptData as problem:
             raise ResourceFailed(str(problem)) from problem
 
     async def _write_pair(self, pair: Pair) -> None:

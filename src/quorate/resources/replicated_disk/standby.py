@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.model.amounts import size_text
+from quorate.model.amounts import format_size
 from quorate.model.resources.replication import ReplicaDetails
 from quorate.resources.long_steps import report_waiting
 from quorate.resources.replicated_disk.content import Metadata, choose_resync
@@ -86,7 +86,7 @@ class DiskStandby(DiskReplica):
             if status is not None and status.is_connected:
                 waited_s, max_bytes = 0.0, max(max_bytes, status.out_of_sync_bytes)
                 percent = 100 * (max_bytes - status.out_of_sync_bytes) // max_bytes
-                self._progress = f"{percent} % of {size_text(max_bytes)}"
+                self._progress = f"{percent} % of {format_size(max_bytes)}"
                 report_waiting(self.context, "copying")  # DRBD itself drops an unresponsive peer
             elif (waited_s := waited_s + RESYNC_POLL_INTERVAL_S) > RESYNC_CONNECT_TIMEOUT_S:
                 raise ResourceFailed(self._why_not_connected(primary))

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 from urllib.parse import quote
 
-from quorate.model.amounts import amount_text, read_amount
+from quorate.model.amounts import format_amount, parse_amount
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error, quoted
 from quorate.model.secret_rule import is_secret_name
@@ -39,7 +39,7 @@ class _Number(LocalValue):
 
     def text(self, device: NewFenceDevice | FenceDeviceView) -> str:
         """Return the device's value, formatted as users type it."""
-        return amount_text(getattr(device, self.name), self.unit)
+        return format_amount(getattr(device, self.name), self.unit)
 
 
 _NUMBERS: Final = (
@@ -175,11 +175,11 @@ def _numbers(current: FenceDeviceView | None, form: Form) -> tuple[dict[str, str
     for one in _NUMBERS:
         shown = one.text(current) if current and one.text(current) != one.text(_USUAL) else ""
         text = texts[one.name] = form.get(one.name, shown).strip()
-        value = read_amount(text, one.unit, bare="s") if one.unit else read_value("integer", text)
+        value = parse_amount(text, one.unit, bare="s") if one.unit else read_value("integer", text)
         if isinstance(value, int):
             numbers[one.name] = value
         elif text:
-            example = amount_text(getattr(_USUAL, one.name) or 5000, one.unit)
+            example = format_amount(getattr(_USUAL, one.name) or 5000, one.unit)
             problems.append(error("field_form", where=one.name, text=quoted(text), example=example))
     return texts, numbers, tuple(problems)
 

@@ -6,14 +6,14 @@ import shlex
 from collections.abc import Collection, Iterable, Iterator
 from typing import Final
 
-from quorate.model.alerts import AlertSeverity, AlertWay
+from quorate.model.alerts import AlertMode, AlertSeverity
 from quorate.model.base import LocalValue, replace
 from quorate.output.alerts import target_of, told
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.alerts import AlertList, AlertReceiverChange, AlertReceiverView, AlertView, NewAlertReceiver
 from quorate.web.pages.dialog import Dialog, Field, Form
 
-_WAYS: Final[tuple[tuple[AlertWay, str], ...]] = (
+_WAYS: Final[tuple[tuple[AlertMode, str], ...]] = (
     ("mail", "mail"),
     ("webhook", "a webhook"),
     ("command", "a program on the node that sends the alert"),
@@ -24,12 +24,12 @@ _SEVERITIES: Final[tuple[tuple[AlertSeverity, str], ...]] = (
 )
 _SETTINGS: Final = ("way", "target", "severity", "server", "user")
 """The settings that the dialogs show, in the order of the command's options."""
-_TARGETS: Final[dict[AlertWay, str]] = {
+_TARGETS: Final[dict[AlertMode, str]] = {
     "mail": "Mail address",
     "webhook": "Address of the webhook",
     "command": "Path of the program",
 }
-_SECRETS: Final[dict[AlertWay, tuple[tuple[str, str], ...]]] = {
+_SECRETS: Final[dict[AlertMode, tuple[tuple[str, str], ...]]] = {
     "mail": (("password", "Password of the user at the mail server"),),
     "webhook": (("token", "Token for the webhook"), ("url", "Address of the webhook, if it is a secret")),
     "command": (),

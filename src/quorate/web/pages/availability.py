@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import LocalValue
-from quorate.model.shown_text import capitalized, counted, readable
+from quorate.model.shown_text import capitalized, pluralize, readable
 from quorate.output.availability import duration, percent, total
 from quorate.schema.availability import AvailabilityList, GroupAvailabilityView
 from quorate.web.pages.long_lists import MAX_ROWS
@@ -48,7 +48,7 @@ def availability_page(found: AvailabilityList, now: str, text: str, after: str) 
         month=found.month,
         former=_neighbour(found.month, -1) if found.groups else "",
         following=_neighbour(found.month, 1) if found.month < now else "",
-        summary=f"{counted(interrupted, 'group')} {'was' if interrupted == 1 else 'were'} interrupted.",
+        summary=f"{pluralize(interrupted, 'group')} {'was' if interrupted == 1 else 'were'} interrupted.",
         rows=tuple(map(group_month, page)),
         last=page[-1].group if len(wanted) > begin + MAX_ROWS else "",
     )

@@ -7,12 +7,12 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 from urllib.parse import quote, urlencode
 
-from quorate.model.amounts import amount_text
+from quorate.model.amounts import format_amount
 from quorate.model.base import LocalValue, Value, replace
 from quorate.model.history import PastChangeView
 from quorate.model.problems import Problem
 from quorate.model.resources.resource_type import NEVER_MS
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 from quorate.output.actions import ACTIONS, OVERRIDE, Action, Kind, command_line, path_of_act
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.changes import ChangeRequest, SeveralChanges
@@ -190,11 +190,11 @@ def several_dialog(here: str, verb: str, summary: ClusterSummary, form: Form) ->
     return replace(
         one,
         title=title,
-        name=counted(len(names), "group"),
+        name=pluralize(len(names), "group"),
         path="/v1/changes",
         back="/groups",
         command="\n".join(command_line("groups", name, verb, action, given) for name, given in forms.items()),
-        body=SeveralChanges(changes=requests, title=title.replace("{}", counted(len(names), "group"))),
+        body=SeveralChanges(changes=requests, title=title.replace("{}", pluralize(len(names), "group"))),
         fields=() if is_back else one.fields,
         kept={"group": ",".join(names)} | ({"to": ",".join(nodes)} if is_back else {}),
         undo=_path_back(owners) if verb == "move" else opposite,
@@ -250,7 +250,7 @@ def setting_field(kind: str, known: PropertyView, text: str) -> Field:
         if high - low < len(named):  # every value has a name
             choices = named
         elif high != NEVER_MS:
-            limits = f"{amount_text(low, known.unit)} to {amount_text(high, known.unit)}"
+            limits = f"{format_amount(low, known.unit)} to {format_amount(high, known.unit)}"
     default = format_setting(kind, known.name, known.default)
     return Field(
         SETTING + known.name,

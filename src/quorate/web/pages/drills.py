@@ -8,7 +8,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.model.drills import ACTIVE, DrillKind, DrillState
-from quorate.model.shown_text import capitalized, counted, seconds
+from quorate.model.shown_text import capitalized, pluralize, seconds
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.drills import DrillList, DrillView
 from quorate.web.pages.dialog import Dialog, Field, Form
@@ -60,7 +60,7 @@ def drills_page(summary: ClusterSummary, found: DrillList) -> DrillsPage:
     """Return the content of the drills page."""
     given = summary.status.properties
     days, hour = int(str(given.get("drill_interval_days") or 0)), int(str(given.get("drill_hour") or 0))
-    often = "Every day" if days == 1 else f"Every {counted(days, 'day')}"
+    often = "Every day" if days == 1 else f"Every {pluralize(days, 'day')}"
     schedule = f"{often}, between {hour} and {hour + 1} o'clock: {KINDS[_kind(given.get('drill_kind'))][0]}."
     return DrillsPage(
         schedule if days else "No drills are scheduled.", tuple(_row(summary, one) for one in found.drills)

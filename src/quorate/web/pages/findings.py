@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from quorate.model.base import LocalValue
-from quorate.model.shown_text import capitalized, listed
+from quorate.model.shown_text import capitalized, join_names
 from quorate.schema.can_run import CanRunResponse, CheckView
 
 
@@ -42,7 +42,7 @@ class Findings(LocalValue):
         """Describe what failed or is unknown on the nodes that may run the service. Return "" if nothing."""
         wrong = [check.what for check in self.checks if not check.passed and set(check.failed_on) & set(nodes)]
         if silent := [node for node in self.silent if node in nodes]:
-            wrong.append(f"it is not known if the service can run on {listed(silent)}")
+            wrong.append(f"it is not known if the service can run on {join_names(silent)}")
         return " ".join(f"{capitalized(what)}." for what in wrong)
 
 

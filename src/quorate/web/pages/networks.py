@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.shown_text import counted, listed, readable
+from quorate.model.shown_text import join_names, pluralize, readable
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.networks import PathMatrix, PathView
 from quorate.schema.objects import NetworkView
@@ -100,11 +100,11 @@ def _summary(made: tuple[Matrix, ...], clean: list[str], up: int) -> str:
         return ""
     if len(clean) < len(made):
         bad = [one.network for one in made if one.bad]
-        return f"Heartbeats are lost over {listed(bad)}. " + (
-            f"All nodes hear each other over {listed(clean)}." if clean else "No network works between all nodes."
+        return f"Heartbeats are lost over {join_names(bad)}. " + (
+            f"All nodes hear each other over {join_names(clean)}." if clean else "No network works between all nodes."
         )
     more = " Either may fail." if len(clean) == 2 else " All but one may fail." if len(clean) > 2 else ""
-    return f"All {up} nodes that are up hear each other over {listed(clean)}.{more}"
+    return f"All {up} nodes that are up hear each other over {join_names(clean)}.{more}"
 
 
 def _row(network: NetworkView, order: Mapping[str, int]) -> NetworkRow:
@@ -164,7 +164,9 @@ def _path_details(path: PathView, found: PathMatrix) -> OnePath:
     if path.heard and not path.missing:
         meaning = "All is well."
     elif spare:
-        meaning = f"No effect yet, because {listed(spare)} works in both directions. Look at the cables and the switch."
+        meaning = (
+            f"No effect yet, because {join_names(spare)} works in both directions. Look at the cables and the switch."
+        )
     else:
         meaning = "The two nodes have no other network without losses. If this gets worse, one of them may be expelled."
     facts = [("What it means", meaning)]
@@ -173,7 +175,7 @@ def _path_details(path: PathView, found: PathMatrix) -> OnePath:
     if path.round_trip_us >= 0:
         facts.insert(0, ("Round trip", f"{path.round_trip_us / 1000:.2f} ms"))
     if path.measured:
-        lately = f"{path.missing} of the last {counted(path.expected, 'heartbeat')} did not arrive"
+        lately = f"{path.missing} of the last {pluralize(path.expected, 'heartbeat')} did not arrive"
         lately = lately if path.missing else "every heartbeat has arrived"
         facts.insert(0, ("Lately", lately if path.heard else "no heartbeat arrives"))
     return OnePath(path.network, path.sender, path.hearer, tuple(facts))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 from quorate.output.changes import ChangeLine, latest_lines
 from quorate.output.cluster_summary import ClusterSummary, node_losses
 from quorate.output.signs import Sign, sign_of_group, sign_of_node
@@ -121,10 +121,10 @@ def node_page(
     for one in found.elsewhere:
         if not one.rank:
             reasons.setdefault(one.why, []).append(one.group)
-    elsewhere = [(counted(len(able), "group"), "can run here")] if able else []
+    elsewhere = [(pluralize(len(able), "group"), "can run here")] if able else []
     for why, names in reasons.items():
         about = f" ({', '.join(names)})" if len(names) <= MAX_NAMES else ""
-        elsewhere.append((counted(len(names), "group"), f"cannot: {why}{about}"))
+        elsewhere.append((pluralize(len(names), "group"), f"cannot: {why}{about}"))
     return NodePage(
         node=node,
         sign=sign_of_node(node),

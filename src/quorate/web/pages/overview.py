@@ -8,7 +8,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, Severity
-from quorate.model.shown_text import capitalized, counted, listed
+from quorate.model.shown_text import capitalized, join_names, pluralize
 from quorate.output.changes import ChangeLine, latest_lines, taken_offline
 from quorate.output.cluster_summary import (
     ClusterSummary,
@@ -150,10 +150,10 @@ def _served_card(summary: ClusterSummary, offline: Mapping[str, PastChanges]) ->
     taken = {name: taken_offline(summary.clock, changes, name) for name, changes in offline.items()}
     known = {name: how for name, how in taken.items() if how}
     others = [group.name for group in status.groups if group.desired_state == "offline" and group.name not in known]
-    text = f"{counted(online, 'group')} {'is' if online == 1 else 'are'} online."
+    text = f"{pluralize(online, 'group')} {'is' if online == 1 else 'are'} online."
     text += "".join(f" {name} was {how}." for name, how in known.items())
     if others:
-        names = listed(others) if len(others) <= MAX_OFFLINE else counted(len(others), "group")
+        names = join_names(others) if len(others) <= MAX_OFFLINE else pluralize(len(others), "group")
         text += f" {names} {'is' if len(others) == 1 else 'are'} offline, as somebody wanted."
     if summary.is_old:
         then = "It was" if not unserved(status) else "Not all of it"
@@ -175,7 +175,7 @@ def _risk_card(summary: ClusterSummary) -> SummaryCard:
             question, Indicator("off", "Not known yet."), "The node has not calculated the forecast yet."
         )
     if fatal:
-        answer = Indicator("risk", f"The loss of {listed(fatal, 'or')} would stop the whole cluster.", "/quorum")
+        answer = Indicator("risk", f"The loss of {join_names(fatal, 'or')} would stop the whole cluster.", "/quorum")
         more = "Too few voters would be left for a majority."
         return SummaryCard(question, answer, more, "/quorum", "See who votes")
     if not groups:
@@ -193,9 +193,9 @@ def _risk_card(summary: ClusterSummary) -> SummaryCard:
     if len(groups) > 1:
         answer = Indicator("risk", f"{len(groups)} groups have no failover target.", "/groups?show=at-risk")
         return SummaryCard(
-            question, answer, f"They are {listed(list(groups)[:5])}.", "/groups?show=at-risk", "See them"
+            question, answer, f"They are {join_names(list(groups)[:5])}.", "/groups?show=at-risk", "See them"
         )
-    more = f"If {listed(nodes, 'or')} is lost, no other node can take it. The other online groups survive any one loss."
+    more = f"If {join_names(nodes, 'or')} is lost, no other node can take it. The other online groups survive any one loss."
     answer = Indicator("risk", "has no failover target.", f"/groups/{name}", name)
     return SummaryCard(question, answer, more, f"/groups/{name}", "See what would help")
 
@@ -210,7 +210,7 @@ def _change_card(summary: ClusterSummary, last: IncidentView | None) -> SummaryC
         return SummaryCard(question, answer, "The last changes are listed below.")
     more = f"{capitalized(outcome(last))}."
     if down := [node.name for node in summary.status.nodes if node.name in last.nodes and node.state == "down"]:
-        more += f" {listed(down)} {'is' if len(down) == 1 else 'are'} still down."
+        more += f" {join_names(down)} {'is' if len(down) == 1 else 'are'} still down."
     return SummaryCard(
         question,
         Indicator("down", f"{found.words}.", found.link),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import LocalValue
-from quorate.model.shown_text import listed
+from quorate.model.shown_text import join_names
 from quorate.schema.quorum import LossResponse, QuorumView, VoterView
 from quorate.web.pages.quorum_choices import quorum_choices
 
@@ -49,7 +49,7 @@ def quorum_page(found: QuorumView, what_if: LossResponse | None) -> QuorumPage:
         headline = f"Any {losses} voters may fail." if losses > 1 else "Any one voter may fail."
     answer, left = "", 0
     if what_if is not None:
-        names = listed(list(what_if.without))
+        names = join_names(list(what_if.without))
         left = sum(one.weight for one in voting if one.up and one.name not in what_if.without)
         answer = (
             f"Yes. Without {names} the majority remains."

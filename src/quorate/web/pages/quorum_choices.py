@@ -8,7 +8,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.model.quorum.configuration import QuorumModel, StorageKind
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 from quorate.web.pages.dialog import Dialog, Field
 
 
@@ -33,7 +33,7 @@ class QuorumChoice(LocalValue):
             return "the failure of one node"
         losses = (nodes + bool(self.option) - 1) // 2
         what = "machine" if self.option else "node"
-        return f"the failure of {counted(losses, what)}" if losses else "no failure"
+        return f"the failure of {pluralize(losses, what)}" if losses else "no failure"
 
 
 QUORUM_CHOICES: Final = (

@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from quorate.model.amounts import amount_text
+from quorate.model.amounts import format_amount
 from quorate.model.base import LocalValue
 from quorate.model.common_properties import CLASSES, find_common
 from quorate.model.history import ObjectChange
@@ -101,7 +101,7 @@ def read_value(kind: str, text: str) -> PropertyValue:
 def shown_value(value: PropertyValue, unit: str = "") -> str:
     """Format a value as users type it."""
     if unit and isinstance(value, int | float):
-        return amount_text(value, unit)
+        return format_amount(value, unit)
     return "" if value in (None, "", []) else value_text(value)
 
 

@@ -8,7 +8,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem
-from quorate.model.shown_text import capitalized, listed
+from quorate.model.shown_text import capitalized, join_names
 from quorate.output.cluster_summary import ClusterSummary, fatal_losses, is_served, is_under_way, stranded
 from quorate.output.signs import sign_of_node, sign_of_resource
 from quorate.output.times import Clock
@@ -56,7 +56,9 @@ def shown_log(clock: Clock, resource: ResourceView, found: ResourceLog | None) -
         return ShownLog(resource.name, link, (), "The nodes have not sent the log in time.")
     times = (dt.datetime.fromtimestamp(line.at_us / 1e6, dt.UTC).isoformat() for line in found.lines)
     lines = tuple((clock.when(at), line.node, line.text) for at, line in zip(times, found.lines, strict=True))
-    note = f"No response from {listed(found.silent)}." if found.silent else "" if lines else "It has written nothing."
+    note = (
+        f"No response from {join_names(found.silent)}." if found.silent else "" if lines else "It has written nothing."
+    )
     return ShownLog(resource.name, link, lines, note)
 
 
@@ -98,10 +100,10 @@ def group_trouble(
     if group.desired_state == "offline":
         return None
     if nodes := stranded(summary.forecast).get(group.name):
-        headline = f"If {listed(nodes, 'or')} is lost, no other node can take {group.name}."
+        headline = f"If {join_names(nodes, 'or')} is lost, no other node can take {group.name}."
         return Trouble("risk", headline, (), placement_remedies(found, since) or remedies)
     if fatal := fatal_losses(summary.forecast):
-        headline = f"If {listed(fatal, 'or')} is lost, the cluster has no majority, and {group.name} stops."
+        headline = f"If {join_names(fatal, 'or')} is lost, the cluster has no majority, and {group.name} stops."
         store = summary.status.store
         down = [node.name for node in summary.status.nodes if node.voter and node.name not in store.voters_up]
         repairs = (Remedy(f"Repair {node}.", (see("nodes", node),)) for node in down)

@@ -23,7 +23,7 @@ from quorate.model.base import decode, encode, replace
 from quorate.model.base import replace as changed
 from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.quorum.member_log import MemberLog
-from quorate.model.records import Committed, KeyValue, Position, Snapshot
+from quorate.model.records import CommitResult, KeyValue, Position, StoreSnapshot
 from quorate.model.resources.workload import NO_FLAGS, GroupSpec, ResourceFlags, ResourceState
 from quorate.node.service.decisions.loop import DaemonDecisions
 from quorate.runtime.overriding import override
@@ -46,7 +46,7 @@ class RenewsWhileSuspected(Membership):
 
     @override
     def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
-        if isinstance(outcome, Responded) and isinstance(outcome.result, Snapshot):
+        if isinstance(outcome, Responded) and isinstance(outcome.result, StoreSnapshot):
             items = tuple(
                 replace(item, value=encode(_unsuspected(decode(item.value, MemberRecord))))
                 if item.key == keys.member(self.node)
@@ -70,7 +70,7 @@ class AdoptsOldAnswers(Membership):
         renewal = super().handle_outcome(request, outcome, now, view)
         if isinstance(outcome, Responded):
             result = outcome.result
-            for item in result.items if isinstance(result, Snapshot) else result.current:
+            for item in result.items if isinstance(result, StoreSnapshot) else result.current:
                 if item.key.startswith(keys.MEMBER):
                     record = decode(item.value, MemberRecord)
                     view.members[record.node] = Versioned(record, item.mod_revision)
@@ -102,7 +102,7 @@ class ForgetsUnknownOutcomes(Membership):
     @override
     def handle_outcome(self, request: Request, outcome: Outcome, now: float, view: AuthorityView) -> Renewal | None:
         if not isinstance(outcome, Responded) and isinstance(request.purpose, purposes.DeclareDown | purposes.Admit):
-            outcome = Responded(now, Committed(view.position, succeeded=False))
+            outcome = Responded(now, CommitResult(view.position, succeeded=False))
         return super().handle_outcome(request, outcome, now, view)
 
 

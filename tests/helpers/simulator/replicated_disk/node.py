@@ -19,7 +19,7 @@ from quorate.core.replication.durability import (
 from quorate.files.drbd import Status
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.resources.replication import DurabilityRecord, ReplicaStatus, ReplicationRecord, Setting
+from quorate.model.resources.replication import CommitQuorum, DurabilityRecord, ReplicaStatus, ReplicationRecord
 from quorate.model.resources.resource_type import complete_properties
 from quorate.model.resources.workload import Assignment
 from quorate.resources.replicated_disk.manifest import MANIFEST
@@ -278,7 +278,7 @@ class Node:
         self._is_complete = True
 
 
-def _names(setting: Setting) -> tuple[str, ...]:
+def _names(setting: CommitQuorum) -> tuple[str, ...]:
     return tuple(REPLICAS[member].node for member in setting.members)
 
 

@@ -17,7 +17,7 @@ from quorate.core.replication.choice import (
     with_new_primary,
     without_discarded,
 )
-from quorate.model.resources.replication import DurabilityRecord, Setting
+from quorate.model.resources.replication import CommitQuorum, DurabilityRecord
 from simulator.replicated_disk.broken import Broken
 from simulator.replicated_disk.kernel import Disk, FakeDevice, Write
 from simulator.replicated_disk.node import POLICY, Database, Node, with_phase
@@ -79,7 +79,7 @@ class World:
     @property
     def _is_healthy(self) -> bool:
         owner = self.nodes[self.database.assignment.owner]
-        both = DurabilityRecord(primary=owner.number, setting=Setting(members=(3 - owner.number,), copies=1))
+        both = DurabilityRecord(primary=owner.number, setting=CommitQuorum(members=(3 - owner.number,), copies=1))
         statuses = [node.device.status() for node in self.nodes.values()]
         is_in_sync = owner.device.has_link and all(status is not None and status.is_in_sync for status in statuses)
         return owner.takes_writes and is_in_sync and self.database.record.durability == (both,)

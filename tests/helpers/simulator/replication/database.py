@@ -37,10 +37,10 @@ from quorate.core.replication.replica import (
 )
 from quorate.model.base import replace
 from quorate.model.resources.replication import (
+    CommitQuorum,
     DurabilityRecord,
     ReplicaStatus,
     ReplicationRecord,
-    Setting,
 )
 from quorate.model.resources.workload import Assignment
 from simulator.replication.accepted_loss import AcceptableLoss, AcceptedLoss
@@ -370,7 +370,7 @@ class ReplicatedDatabase:
         """Return True if the primary still hopes that this replica returns, and lets commits wait."""
         return other in primary.in_force.setting.members and self.chance.random() < 0.9
 
-    def _use(self, primary: Primary, setting: Setting) -> None:
+    def _use(self, primary: Primary, setting: CommitQuorum) -> None:
         primary.in_force = ActiveSetting(setting=setting, since=position_of(self.nodes[primary.node].disk.log))
         primary.ordered = None
 

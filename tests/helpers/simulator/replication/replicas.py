@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from quorate.core.replication.durability import ActiveSetting
-from quorate.model.resources.replication import Position, Setting
+from quorate.model.resources.replication import CommitQuorum, Position
 from simulator.replication.cluster_records import Records
 
 
@@ -40,7 +40,7 @@ class Primary:
     acknowledged: int = 0
     shown: int = 0
     """How many changes clients could read at once, because the primary has started without waiting for replicas."""
-    ordered: Setting | None = None
+    ordered: CommitQuorum | None = None
     """The setting that the service has ordered last, if it is not in force yet."""
 
 

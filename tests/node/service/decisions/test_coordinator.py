@@ -12,7 +12,7 @@ from quorate.control.groups.group import start_group
 from quorate.core.authority.step_context import CommitRequest
 from quorate.model import keys
 from quorate.model.membership import FormingRecord
-from quorate.model.records import Change, Position, Put
+from quorate.model.records import Position, Put, WatchEvent
 from quorate.node.service.decisions.coordinator import Coordinator
 
 Command = change.Transaction[change.ChangeResult]
@@ -31,7 +31,7 @@ def execute(cluster: Cluster, request: CommitRequest | Command, revisions: dict[
     if any(one.key in revisions and getattr(one, "mod_revision", 0) != revisions[one.key] for one in request.guards):
         return False
     cluster.revision += 1
-    changes = [Change(one.key, one.value, cluster.revision) for one in request.writes if isinstance(one, Put)]
+    changes = [WatchEvent(one.key, one.value, cluster.revision) for one in request.writes if isinstance(one, Put)]
     revisions.update({one.key: cluster.revision for one in changes})
     cluster.view.apply(Position(1, cluster.revision), changes)
     return True

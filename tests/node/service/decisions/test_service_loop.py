@@ -21,7 +21,7 @@ from quorate.model.base import decode, encode
 from quorate.model.maintenance import ResourceMaintenance
 from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.nodes import NodeIntent, NodeSpec
-from quorate.model.records import Absent, Change, Committed, KeyValue, Position, Put, Unchanged
+from quorate.model.records import Absent, CommitResult, KeyValue, Position, Put, Unchanged, WatchEvent
 from quorate.model.resources.units import UnitsStatus, UnitState
 from quorate.model.resources.workload import (
     Assignment,
@@ -60,7 +60,7 @@ def owner_of_a_group(wall_s: Callable[[], float] = lambda: 0.0) -> DaemonDecisio
         f"{keys.SPEC_RESOURCE}r": ResourceSpec(id="r", name="r", type="t", group="g"),
         f"{keys.ASSIGNMENT}g": Assignment(group="g", owner=2, incarnation="2.a", number=4),
     }
-    changes = [Change(key, encode(value), 10 + n) for n, (key, value) in enumerate(written.items())]
+    changes = [WatchEvent(key, encode(value), 10 + n) for n, (key, value) in enumerate(written.items())]
     loop.watched(Position(1, 30), changes)
     loop.report(replace(REPORT, order=Order(serial=1, incarnation="2.a", up=True)))
     return loop
@@ -94,7 +94,7 @@ def test_group_state_is_written_only_if_incarnation_and_old_state_are_the_same()
     assert Unchanged(keys.member(2), 14) in first.guards
     assert Absent(key) in first.guards
     loop = owner_of_a_group()
-    loop.watched(Position(1, 31), [Change(key, encode(GroupStatus(group="g", incarnation="2.z", number=1)), 31)])
+    loop.watched(Position(1, 31), [WatchEvent(key, encode(GroupStatus(group="g", incarnation="2.z", number=1)), 31)])
     assert Unchanged(key, 31) in statuses(loop).guards
 
 
@@ -119,7 +119,7 @@ def test_state_of_a_new_owner_contains_measured_times_and_needs_no_further_write
         number=3,
         resources={"r": ResourceStatus(state="offline", start_ms=900, stop_ms=300)},
     )
-    loop.watched(Position(1, 31), [Change(keys.status_group(1, "g"), encode(previous), 31)])
+    loop.watched(Position(1, 31), [WatchEvent(keys.status_group(1, "g"), encode(previous), 31)])
     loop.step(1.0)
     loop.take()
     loop.host_state("g", "r", "online", "")
@@ -129,8 +129,8 @@ def test_state_of_a_new_owner_contains_measured_times_and_needs_no_further_write
     assert isinstance(write, Put)
     written = decode(write.value, GroupStatus, write.key)
     assert (written.resources["r"].start_ms, written.resources["r"].stop_ms) == (50, 300)
-    loop.watched(Position(1, 32), [Change(write.key, write.value, 32)])
-    loop.outcome(sent.id, Responded(1.05, Committed(Position(1, 32), succeeded=True)), 1.1)
+    loop.watched(Position(1, 32), [WatchEvent(write.key, write.value, 32)])
+    loop.outcome(sent.id, Responded(1.05, CommitResult(Position(1, 32), succeeded=True)), 1.1)
     loop.step(2.0)
     assert not statuses_in(loop.take())
 
@@ -138,7 +138,9 @@ def test_state_of_a_new_owner_contains_measured_times_and_needs_no_further_write
 def test_group_state_names_the_revision_of_the_intent_that_the_owner_followed() -> None:
     """A client that waits for its request must not take an older state for the result."""
     loop = owner_of_a_group()
-    loop.watched(Position(1, 31), [Change(f"{keys.INTENT_GROUP}g", encode(GroupIntent(persistent_state=False)), 31)])
+    loop.watched(
+        Position(1, 31), [WatchEvent(f"{keys.INTENT_GROUP}g", encode(GroupIntent(persistent_state=False)), 31)]
+    )
     loop.step(1.0)
     asked = [output.request for output in loop.take() if isinstance(output, StoreRequest)]
     (write,) = [write for request in asked if isinstance(request, CommitRequest) for write in request.writes]
@@ -150,10 +152,10 @@ def test_group_state_names_the_revision_of_the_intent_that_the_owner_followed() 
 def test_group_that_must_move_to_another_node_is_not_started_here_first() -> None:
     loop = owner_of_a_group()
     key, intent = f"{keys.INTENT_GROUP}g", GroupIntent(persistent_state=True, move=Move(id="m", to=1))
-    loop.watched(Position(1, 31), [Change(key, encode(intent), 31)])
+    loop.watched(Position(1, 31), [WatchEvent(key, encode(intent), 31)])
     loop.step(1.0)
     assert not [output for output in loop.take() if isinstance(output, HostCommand)]
-    loop.watched(Position(1, 32), [Change(key, encode(GroupIntent(persistent_state=True)), 32)])
+    loop.watched(Position(1, 32), [WatchEvent(key, encode(GroupIntent(persistent_state=True)), 32)])
     loop.step(1.0)
     assert [output for output in loop.take() if isinstance(output, HostCommand)], "the move was refused"
 
@@ -170,7 +172,7 @@ def test_host_is_told_when_maintenance_of_its_resource_begins_and_ends() -> None
     def set_intent(number: int, revision: int) -> None:
         held = ResourceMaintenance(author="ann", number=number, until_s=130.0)
         intent = GroupIntent(persistent_state=True, resource_maintenance={"r": held})
-        loop.watched(Position(1, revision), [Change(f"{keys.INTENT_GROUP}g", encode(intent), revision)])
+        loop.watched(Position(1, revision), [WatchEvent(f"{keys.INTENT_GROUP}g", encode(intent), revision)])
 
     loop.host_state("g", "r", "online", "")
     set_intent(3, 31)
@@ -213,7 +215,10 @@ def test_replica_is_opened_when_the_lease_begins_after_the_last_change() -> None
     elsewhere = Assignment(group="g", owner=1, incarnation="1.a", number=5)
     loop.watched(
         Position(1, 32),
-        [Change(f"{keys.SPEC_RESOURCE}r", encode(spec), 31), Change(f"{keys.ASSIGNMENT}g", encode(elsewhere), 32)],
+        [
+            WatchEvent(f"{keys.SPEC_RESOURCE}r", encode(spec), 31),
+            WatchEvent(f"{keys.ASSIGNMENT}g", encode(elsewhere), 32),
+        ],
     )
     loop.report(replace(REPORT, lease_until=0.0))
     loop.step(1.0)
@@ -256,7 +261,7 @@ def own_stop_taken_back(order: Order) -> bool:
     """Return True if a service that starts with this order removes *stopping* from the intent of its node."""
     loop = new_service()
     loop.report(replace(REPORT, incarnation=order.incarnation, order=order))
-    loop.watched(Position(1, 30), [Change(f"{keys.INTENT_NODE}2", encode(NodeIntent(stopping=True)), 12)])
+    loop.watched(Position(1, 30), [WatchEvent(f"{keys.INTENT_NODE}2", encode(NodeIntent(stopping=True)), 12)])
     loop.clear_stopping()
     assert loop.being_stopped == bool(order.incarnation)
     return any(isinstance(o, StoreRequest) and o.request.purpose == purposes.ClearStopping() for o in loop.take())
@@ -295,13 +300,13 @@ def test_unit_that_is_added_to_a_running_group_starts_only_after_it_has_stopped_
 
     def report(node: int, state: UnitState, revision: int) -> None:
         status = UnitsStatus(node=node, incarnation=f"{node}.a", units={"nginx.service": state})
-        loop.watched(Position(1, revision), [Change(keys.status(node, "units"), encode(status), revision)])
+        loop.watched(Position(1, revision), [WatchEvent(keys.status(node, "units"), encode(status), revision)])
 
     loop = owner_of_a_group()
     assert started() == ["r"]
     loop.host_state("g", "r", "online", "")
     unit = ResourceSpec(id="u", name="u", type="systemd:nginx", group="g")
-    loop.watched(Position(1, 31), [Change(f"{keys.SPEC_RESOURCE}u", encode(unit), 31)])
+    loop.watched(Position(1, 31), [WatchEvent(f"{keys.SPEC_RESOURCE}u", encode(unit), 31)])
     report(1, "running", 32)
     report(2, "controlled", 33)
     assert started() == []

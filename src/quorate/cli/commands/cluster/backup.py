@@ -13,7 +13,7 @@ import click
 from quorate.cli.secret_files import key_of_backup, pass_phrase_options
 from quorate.cli.session import Session, local, not_empty, print_problem, reads, refuse_options
 from quorate.cli.terminal import print_page, say
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 
 if TYPE_CHECKING:
     from quorate.control.backup.local_copy import SnapshotView
@@ -86,7 +86,7 @@ def _write(session: Session, target: str, request: BackupRequest, reason: str) -
     manifest = answer.manifest
     say(
         f"{path}: backup of cluster {manifest.cluster_name} at revision {manifest.revision},"
-        f" {counted(manifest.entries, 'key')}"
+        f" {pluralize(manifest.entries, 'key')}"
     )
     _print_secrets(manifest)
 
@@ -109,7 +109,7 @@ def _check(session: Session, path: Path) -> None:
         print_problem(problem)
     say(
         f"{path}: complete and undamaged backup of cluster {manifest.cluster_name} ({manifest.cluster_id}),"
-        f" {counted(manifest.entries, 'key')} at revision {manifest.revision}, made {manifest.at} on {manifest.node}"
+        f" {pluralize(manifest.entries, 'key')} at revision {manifest.revision}, made {manifest.at} on {manifest.node}"
     )
     _print_secrets(manifest)
 
@@ -124,14 +124,14 @@ def _print_secrets(manifest: BackupManifest) -> None:
 def read_valid_backup(path: Path) -> tuple[Backup, bytes]:
     """Return the backup in a file, and the bytes of the file. Raise Refused if the file is corrupt or unreadable."""
     from quorate.adapters.backup_files import read_backup
-    from quorate.model.base import Damaged
+    from quorate.model.base import CorruptData
     from quorate.model.problems import Refused, error
     from quorate.wire.backup_archive import read_archive
 
     data = read_backup(path)
     try:
         return read_archive(data, str(path)), data
-    except Damaged as damaged:
+    except CorruptData as damaged:
         raise Refused([error("backup_damaged", where=str(path), problem=damaged)]) from damaged
 
 
@@ -199,7 +199,7 @@ def _print_copy(shown: SnapshotView) -> None:
         )
     )
     if shown.unreadable:
-        print_problem(warning("records_unreadable", records=counted(len(shown.unreadable), "record"), source="copy"))
+        print_problem(warning("records_unreadable", records=pluralize(len(shown.unreadable), "record"), source="copy"))
 
 
 def _format_age(seconds: float) -> str:

@@ -25,7 +25,7 @@ from quorate.cli.session import (
 )
 from quorate.cli.stop_result import finish_after, node_ended
 from quorate.cli.terminal import say
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 
 if TYPE_CHECKING:
     from quorate.schema.changes import ChangeResponse
@@ -240,7 +240,7 @@ def upgrade(
         steps.upgrade(node)
     if session.as_json:
         return session.print_json({"upgraded": [node.name for node in wanted]})
-    say(f"{counted(len(wanted), 'node')}: done")
+    say(f"{pluralize(len(wanted), 'node')}: done")
 
 
 @cluster.command("upgrade-level")

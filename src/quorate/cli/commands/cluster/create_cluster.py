@@ -13,7 +13,7 @@ from quorate.cli.questions import ask
 from quorate.cli.session import Session, local, not_empty, parse_pairs, print_problem, refuse_options
 from quorate.cli.terminal import say, say_json
 from quorate.core.authority.timings import PROFILES
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 from quorate.runtime.own_programs import start_command
 from quorate.runtime.process_setup import callers_environment
 
@@ -229,10 +229,10 @@ def _checked_proposal(options: SetupOptions, hosts: tuple[str, ...], ssh: Ssh) -
         first, *others = (one for one in found if one.code == code)
         print_problem(first)
         if others:
-            say_step(f"  ({counted(len(others), 'more warning')} of this kind; quorate validate shows all)")
+            say_step(f"  ({pluralize(len(others), 'more warning')} of this kind; quorate validate shows all)")
     nodes = (node.name + (" (is a node already)" if node.is_node else "") for node in proposal.nodes)
     say_step("")
-    say_step(f"{counted(len(proposal.nodes), 'node')}: {', '.join(nodes)}")
+    say_step(f"{pluralize(len(proposal.nodes), 'node')}: {', '.join(nodes)}")
     for use, networks in (("heartbeats and clients", proposal.networks), ("clients only", proposal.client_networks)):
         for name, address in networks.items() if not proposal.nodes[0].is_node else ():
             say_step(f"network {name}: {ipaddress.ip_interface(address).network}, for {use}")

@@ -97,7 +97,7 @@ def change(session: Session, /, name: str, from_file: bool, **fields: str | None
       quorate cluster fault-domain set rack4 --to south --location "cellar, second row"
       quorate cluster fault-domain set --from-file places.json --dry-run
     """
-    from quorate.model.base import Damaged, decode
+    from quorate.model.base import CorruptData, decode
     from quorate.model.problems import Refused, error
     from quorate.schema.fault_domains import FaultDomainChange
 
@@ -108,7 +108,7 @@ def change(session: Session, /, name: str, from_file: bool, **fields: str | None
     try:
         with click.open_file(name, "rb") as opened:
             given = decode(opened.read(), dict[str, object], name)  # the cluster rejects invalid fields
-    except (OSError, Damaged) as problem:
+    except (OSError, CorruptData) as problem:
         why = problem.strerror if isinstance(problem, OSError) else problem
         raise Refused([error("fault_domains_unreadable", file=name, problem=why)]) from problem
     session.finish(session.change("PUT", "fault-domains", body=given), "imported")

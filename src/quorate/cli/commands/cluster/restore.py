@@ -13,7 +13,7 @@ from quorate.cli.exit_statuses import Exit
 from quorate.cli.secret_files import key_of_backup, pass_phrase_options
 from quorate.cli.session import Session, parse_pairs, print_problem, reads
 from quorate.cli.terminal import say
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 
 if TYPE_CHECKING:
     from quorate.model.backup.archive import Backup
@@ -122,10 +122,10 @@ def _print(session: Session, answer: RestoreResult) -> None:
             say(f"{item.action:8} {item.kind:9} {item.name}" + (f"  ({item.detail})" if item.detail else ""))
         summary = f"backup of {answer.cluster} at revision {answer.revision}, made {answer.at}"
         if answer.preview:
-            say(f"{summary}: {counted(len(answer.items), 'object')} would change; nothing was changed")
+            say(f"{summary}: {pluralize(len(answer.items), 'object')} would change; nothing was changed")
         elif answer.items:
             say(
-                f"{summary}: restored, {counted(len(answer.items), 'object')} in {counted(answer.parts, 'transaction')}"
+                f"{summary}: restored, {pluralize(len(answer.items), 'object')} in {pluralize(answer.parts, 'transaction')}"
             )
         else:
             say(f"{summary}: no change needed")

@@ -24,7 +24,7 @@ from quorate.cli.session import (
     required,
 )
 from quorate.cli.terminal import print_page, say, write_file_text
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 
 if TYPE_CHECKING:
     from quorate.model.history import ObjectChange
@@ -168,7 +168,7 @@ def diff(session: Session, file: str) -> None:
         _show(found.objects)
         for problem in found.problems:
             print_problem(problem)
-        say(f"{counted(len(found.objects), 'object')} with differences" if found.objects else "no differences")
+        say(f"{pluralize(len(found.objects), 'object')} with differences" if found.objects else "no differences")
     sys.exit(Exit.DIFFERENT if found.objects or found.problems else Exit.OK)
 
 

@@ -8,7 +8,7 @@ import click
 
 from quorate.cli.session import Session, changes, not_empty, print_problem, reads
 from quorate.cli.terminal import print_page, say
-from quorate.model.shown_text import counted, readable, seconds
+from quorate.model.shown_text import pluralize, readable, seconds
 
 if TYPE_CHECKING:
     from quorate.model.history import PastChangeView
@@ -61,7 +61,7 @@ def list_changes(session: Session, limit: int, about: str) -> None:
     rows = tuple(_row(change) for change in found.changes)
     print_page(Page((Section(table=Table(("revision", "at", "by", "change", "detail", "reason"), rows)),)))
     if found.damaged:
-        print_problem(warning("records_unreadable", records=counted(len(found.damaged), "record"), source="history"))
+        print_problem(warning("records_unreadable", records=pluralize(len(found.damaged), "record"), source="history"))
     if found.total > len(found.changes):
         say(f"{len(found.changes)} of {found.total} changes are shown; --limit shows more", err=True)
 
@@ -145,7 +145,7 @@ def diff(session: Session, since: str, until: str, about: str) -> None:
     from quorate.output.page import Page, Section
 
     words = f"from revision {found.since} to {found.until}: "
-    words += f"{counted(len(found.objects), 'object')} with differences" if found.objects else "no differences"
+    words += f"{pluralize(len(found.objects), 'object')} with differences" if found.objects else "no differences"
     print_page(Page((Section(sentences=(words,)), *changed_object_sections(found.objects))))
     for gap in found.incomplete:
         print_problem(warning("comparison_incomplete", gap=gap))
@@ -181,7 +181,7 @@ def revert(session: Session, change: str, force: bool) -> None:
 def _moved_groups(found: PastChangeView) -> Section:
     from quorate.output.page import Section, Table
 
-    more = (f"and {counted(found.more_moved_groups, 'more group')}",) if found.more_moved_groups else ()
+    more = (f"and {pluralize(found.more_moved_groups, 'more group')}",) if found.more_moved_groups else ()
     rows = tuple(
         (one.group, one.former, one.owner, readable(one.outcome), seconds(one.duration_ms), one.why or "-")
         for one in found.moved_groups

@@ -9,7 +9,7 @@ import click
 
 from quorate.cli.property_values import parse_properties
 from quorate.cli.session import Session, changes, ignore_agent, reads
-from quorate.model.amounts import amount_text
+from quorate.model.amounts import format_amount
 from quorate.model.common_properties import CLASSES, find_common
 from quorate.model.resources.properties import with_unit
 from quorate.model.resources.resource_type import NEVER_MS
@@ -119,7 +119,7 @@ def _table(one: ObjectProperties) -> Table:
         allowed = [*entry.choices, *(word for _, word in (definition.named_numbers if definition else ()))]
         low, high = entry.minimum, entry.maximum
         if low is not None and high is not None and high - low >= len(allowed):
-            first, last = amount_text(low, entry.unit), amount_text(high, entry.unit)
+            first, last = format_amount(low, entry.unit), format_amount(high, entry.unit)
             allowed.insert(0, f"{first} or more" if high == NEVER_MS else f"{first} to {last}")
         effective = "" if entry.effective == entry.value else text(entry.effective)
         if entry.name != "display_name":  # the name of a type in WSFC

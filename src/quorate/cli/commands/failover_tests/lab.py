@@ -27,7 +27,7 @@ from quorate.lab.plan import (
 )
 from quorate.lab.privileges import can_use_namespaces
 from quorate.lab.qemu import DEFAULT_SLOWDOWN
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 
 F = TypeVar("F", bound=Callable[..., object])
 _NETWORK = click.Choice([network.name for network in (*NETWORKS, *STORAGE_NETWORKS)])
@@ -131,7 +131,7 @@ def up(
         made = Lab.create(
             name, nodes, profile, namespaces=namespaces, quorum=quorum or "", systemd=systemd, hardware=hardware
         )
-        say(f"{counted(nodes, 'machine')} started; all files of the lab are in {made.directory}")
+        say(f"{pluralize(nodes, 'machine')} started; all files of the lab are in {made.directory}")
         if made.plan.slow > 1:
             say(f"the machines are emulated, and their clocks run up to {made.plan.slow} times more slowly")
         if not bare:

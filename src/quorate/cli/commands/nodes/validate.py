@@ -17,7 +17,7 @@ from quorate.cli.exit_statuses import Exit
 from quorate.cli.other_machines import Ssh, answer_words, host_names, measure, say_step, ssh_options, storage_options
 from quorate.cli.session import Session, not_empty, reads, refuse_options
 from quorate.cli.terminal import say, write_file_text
-from quorate.model.shown_text import counted
+from quorate.model.shown_text import pluralize
 from quorate.runtime.own_programs import python_module
 
 if TYPE_CHECKING:
@@ -213,7 +213,7 @@ async def _wait_for(
 
     settings, own_name = load(FilePaths.from_environment().settings), socket.gethostname()
     port = settings.heartbeat_port if cluster is not None else settings.console_port or DEFAULT_PORT
-    where, paths = counted(count, "other machine"), storage_options(storage)
+    where, paths = pluralize(count, "other machine"), storage_options(storage)
     others = await wait_for_machines(
         count,
         own_name,

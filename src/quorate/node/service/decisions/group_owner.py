@@ -232,7 +232,7 @@ class GroupOwner:
             self._begun[group] = assignment.number
             return True
         move = self._view.intent(group).move
-        if move is not None and move.is_decided_at_once:
+        if move is not None and move.is_immediate:
             # The coordinator decides on the move immediately, and could undo a start here (behaviours 03 §6.2).
             return False
         wait = order.wait_of(spec.record, self._starting_here())

@@ -40,7 +40,7 @@ from quorate.core.replication.replica import ReplicaState
 from quorate.core.suspend_limits import SuspendLimitTracker, update_suspended
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.records import Change, KeyValue, Position, Put, Snapshot, Unchanged
+from quorate.model.records import KeyValue, Position, Put, StoreSnapshot, Unchanged, WatchEvent
 from quorate.model.resources.workload import NO_FLAGS, STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
 from quorate.node.service.decisions.coordinator import Coordinator
 from quorate.node.service.decisions.group_owner import GroupOwner
@@ -142,9 +142,9 @@ class DaemonDecisions:
         items = tuple(items)
         self.view.reset(position, items)
         if sent_at is not None:
-            self._full_read = Responded(sent_at, Snapshot(position, items))
+            self._full_read = Responded(sent_at, StoreSnapshot(position, items))
 
-    def watched(self, position: Position, changes: Iterable[Change]) -> None:
+    def watched(self, position: Position, changes: Iterable[WatchEvent]) -> None:
         """Apply changes from the store's watch to the cache."""
         self.view.apply(position, changes)
 

@@ -39,8 +39,14 @@ from quorate.core.replication.replica import (
 )
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
-from quorate.model.records import Committed, Put, Unchanged, guard
-from quorate.model.resources.replication import DurabilityRecord, Position, ReplicaStatus, ReplicationRecord, Setting
+from quorate.model.records import CommitResult, Put, Unchanged, guard
+from quorate.model.resources.replication import (
+    CommitQuorum,
+    DurabilityRecord,
+    Position,
+    ReplicaStatus,
+    ReplicationRecord,
+)
 from quorate.model.resources.workload import Assignment, ResourceSpec, should_be_online
 from quorate.node.service.decisions.outputs import ReplicaOrder
 
@@ -59,7 +65,7 @@ class Replicas:
         self._states: dict[str, ReplicaState] = {}
         self._steps: dict[str, object] = {}
         """The last step sent for each replica."""
-        self._orders: dict[str, tuple[int, Setting]] = {}
+        self._orders: dict[str, tuple[int, CommitQuorum]] = {}
         """The number and the setting of the last order to each primary."""
         self._reported_at: dict[str, float] = {}
         self._highest: dict[tuple[str, str], Position] = {}
@@ -184,7 +190,7 @@ class Replicas:
             intent = self._view.intent(spec.group)
             if not may_begin or not should_be_online(spec, intent):
                 return
-            if intent.move is not None and intent.move.is_decided_at_once:
+            if intent.move is not None and intent.move.is_immediate:
                 return  # the next owner would create another database, and this node could never follow it
             if not state.complete:
                 yield Create()
@@ -314,7 +320,7 @@ class Replicas:
         if known is None:
             return
         self._view.dirty.add(known.record.group)
-        if isinstance(outcome, Responded) and isinstance(outcome.result, Committed) and outcome.result.succeeded:
+        if isinstance(outcome, Responded) and isinstance(outcome.result, CommitResult) and outcome.result.succeeded:
             for write in request.writes:
                 if isinstance(write, Put) and write.key == keys.REPLICATION + resource:
                     self._note_given_up(resource, write.value)
@@ -360,7 +366,12 @@ class Replicas:
         if member is None or (known is not None and known.record == status):
             return None
         early = now - self._reported_at.get(spec.id, 0.0) < REPORT_INTERVAL_S
-        if known is not None and early and not urgent and known.record.counts == status.counts:
+        if (
+            known is not None
+            and early
+            and not urgent
+            and known.record.has_reliable_position == status.has_reliable_position
+        ):
             details = replace(known.record.details, lags=status.details.lags, progress=status.details.progress)
             previous = replace(known.record, position=status.position, highest=status.highest, details=details)
             if previous.problem and status.problem:  # the text can differ at each attempt

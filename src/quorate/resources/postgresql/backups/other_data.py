@@ -10,7 +10,7 @@ from typing import Final, TypeVar
 
 from quorate.files.mounts import mount_of
 from quorate.files.paths import fsync_directory, locate_file, read_head
-from quorate.model.base import Damaged, Value, decode, encode, replace
+from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.resources.database_jobs import FoundData
 from quorate.resources.postgresql.folders import DISK_TIMEOUT_S, INCOMPLETE, Directories, data_version
 from quorate.resources.postgresql.manifest import Settings
@@ -60,7 +60,7 @@ class OtherData:
         def work() -> Origin:
             try:
                 return decode(read_head(f"{directory}/{ORIGIN}", 4096), Origin, ORIGIN)
-            except (FileNotFoundError, Damaged):
+            except (FileNotFoundError, CorruptData):
                 return Origin()
 
         return await self.on_disk(work)

@@ -7,7 +7,7 @@ import contextlib
 import secrets
 from typing import TypedDict, Unpack
 
-from quorate.model.base import Damaged, Value, decode, encode, replace
+from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.resources.database_jobs import BACKUP_RECORD
 from quorate.sdk.resource_type import Context, ResourceFailed
 from quorate.sdk.stored_values import NotStored
@@ -67,7 +67,7 @@ class StoredRecord:
         try:
             stored = await self._context.stored_values.read(BACKUP_RECORD)
             return decode(stored, BackupRecord) if stored else BackupRecord()
-        except Damaged:
+        except CorruptData:
             return BackupRecord()
         except NotStored as problem:
             raise ResourceFailed(f"the record of the backups cannot be read: {problem}") from problem

@@ -11,7 +11,7 @@ import zlib
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Final, Literal
 
-from quorate.model.base import Damaged, decode
+from quorate.model.base import CorruptData, decode
 from quorate.model.resources.database_jobs import NO_BACKUPS
 from quorate.resources.postgresql.backup_properties import ARCHIVE_SCRIPT, PROGRAM_PATH, local_repository, split_options
 from quorate.resources.postgresql.backups.catalog import Catalog, Database, History, read_catalog, read_history
@@ -227,7 +227,7 @@ class Repository:
             if (text := await self._text(database, WRITER_FILE)) is not None:
                 try:
                     return decode(text.encode(), Writer)
-                except Damaged:
+                except CorruptData:
                     return Writer()
         return None
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from quorate.model.amounts import size_text
+from quorate.model.amounts import format_size
 from quorate.sdk.resource_type import ResourceFailed
 
 MAX_RESERVE_BYTES: Final = 1 << 30
@@ -28,7 +28,7 @@ def require_room(directories: Iterable[str], size_bytes: int) -> None:
     spare = _spare_bytes(directories)
     if (free := max(0, sum(spare.values()))) < (needed := size_bytes * 11 // 10):
         raise ResourceFailed(
-            f"a second copy of the database needs {size_text(needed)}, but only {size_text(free)} can be used in "
+            f"a second copy of the database needs {format_size(needed)}, but only {format_size(free)} can be used in "
             f"{', '.join(map(str, spare))}; free some space there"
         )
 
