@@ -12,7 +12,7 @@ from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.node.config.settings import Settings
 from quorate.node.validation.asking import measure_machines
-from quorate.node.validation.conversation import run_command
+from quorate.node.validation.conversation import open_command_session
 from quorate.runtime.own_programs import python_module
 
 LAB = "bench-validate"
@@ -28,7 +28,8 @@ def main() -> None:
         lab = Lab.create(LAB, MACHINES, "fast", namespaces=True)
         answer = python_module("quorate", "validate", "--answer")
         openings = {
-            machine.name: run_command(lab.backend.command(machine, answer)) for machine in lab.plan.node_machines
+            machine.name: open_command_session(lab.backend.command(machine, answer))
+            for machine in lab.plan.node_machines
         }
         began_s = time.perf_counter()
         found = build_report(asyncio.run(measure_machines(openings, Settings(), print)), "now")

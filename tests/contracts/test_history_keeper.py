@@ -18,10 +18,10 @@ from quorate.adapters.etcd.messages import Status
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.model.records import Position, Put
 from quorate.node.tasks.compaction import (
-    KEEP_S,
+    RETENTION_S,
     CompactionTask,
     RevisionHistory,
-    damaged_problem,
+    corruption_problem,
     needs_defragmentation,
 )
 from quorate.ports.store import Compacted, StoreAlarm
@@ -32,18 +32,18 @@ RETRY_FOR_S = 60.0
 
 def test_history_is_due_for_deletion_once_when_its_time_has_passed() -> None:
     history = RevisionHistory(keep_s=100.0)
-    history.seen(10, 0.0)
-    history.seen(20, 60.0)
-    assert history.due(99.0) is None
-    assert history.due(100.0) == 10
-    assert history.due(101.0) is None
-    history.seen(20, 150.0)
-    assert history.due(160.0) == 20
-    assert history.due(1000.0) is None
+    history.record(10, 0.0)
+    history.record(20, 60.0)
+    assert history.compactable_revision(99.0) is None
+    assert history.compactable_revision(100.0) == 10
+    assert history.compactable_revision(101.0) is None
+    history.record(20, 150.0)
+    assert history.compactable_revision(160.0) == 20
+    assert history.compactable_revision(1000.0) is None
 
 
 def test_quorum_resource_with_damaged_data_is_set_again_and_not_rebuilt_as_a_node() -> None:
-    remedy = damaged_problem("quorum").remedy
+    remedy = corruption_problem("quorum").remedy
     assert "quorate quorum set node_majority --wait" in remedy
     assert "rebuild-member" not in remedy
 
@@ -81,10 +81,10 @@ async def test_only_the_coordinator_deletes_history_and_the_newest_values_stay(e
     idle, leading = keeper(etcd_client, revision, leads=False), keeper(etcd_client, revision)
     for one in (idle, leading):
         await one.check(0.0)
-    await idle.check(KEEP_S)
+    await idle.check(RETENTION_S)
     async with aclosing(store.watch("/k", after_revision=1)) as batches:
         assert (await anext(batches)).changes, "history is there"
-    await leading.check(KEEP_S)
+    await leading.check(RETENTION_S)
     with pytest.raises(Compacted):
         async with aclosing(store.watch("/k", after_revision=1)) as batches:
             await anext(batches)
@@ -115,7 +115,7 @@ async def test_full_database_accepts_changes_again_although_its_member_is_the_le
             await full.check(0.0)
             assert [problem.code for problem in full.problems] == ["store_no_space"]
             while full.problems:  # etcd deletes history in the background
-                await full.check(KEEP_S)
+                await full.check(RETENTION_S)
             await store.commit([], [Put("/k", b"again")])
 
 

@@ -75,7 +75,7 @@ async def test_member_whose_data_differ_from_the_majority_is_reported_and_not_tr
             age = MemberAge(context, no_copy, listed)
             watch = MemberHealthTask(context, age, PortCheck(context), lambda: None, lambda: None, lambda: clock[0])
             assert watch.trusted
-            watch.process(os.getpid())
+            watch.set_pid(os.getpid())
             assert not watch.trusted, "it was started with this service, or after it"
             await watch.check()
             assert not watch.trusted
@@ -92,7 +92,7 @@ async def test_member_whose_data_differ_from_the_majority_is_reported_and_not_tr
             assert "rebuild-member node1" in await remedy(world, "store_member_fails")
             assert "its data differ from the data of the majority (node2, node3)" in " ".join(logged(capsys))
             assert "the majority" in age.problem(), "the member is stopped"
-            age.member_removed()
+            age.on_member_removed()
             context.urls = dict.fromkeys((1, 2, 3), own)
             clock[0] += 1000.0
             await watch.check()
@@ -123,7 +123,7 @@ async def test_older_member_is_stopped_only_if_it_has_no_leader_at_that_moment(
             await fill(own, b"")
             age = MemberAge(context, no_copy, listed)
             for _ in range(2):
-                age.looked(0xB1, 7, led=False)
+                age.record_progress(0xB1, 7, led=False)
             newer = Heard(Peer(2, "2.a"), epoch=0, up=False, acting=False, silent=False, seen_log=MemberLog("b1", 70))
             context.report = dataclasses.replace(REPORT, heard=(newer,))
             await age.check()

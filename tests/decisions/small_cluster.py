@@ -179,7 +179,7 @@ class SmallCluster:
 
     def replica_reports(self, resource: str, node: int, state: ReplicaState) -> None:
         """Let the host of a replica report its state, and write that into the database."""
-        self._group_owners[node].replicas.reported(resource, state)
+        self._group_owners[node].replicas.on_report(resource, state)
         status = ReplicaStatus(
             incarnation=self.incarnation(node),
             number=state.number,
@@ -203,7 +203,7 @@ class SmallCluster:
         self, node: int, group: str, own: str, state: ResourceState, detail: str, flags: ResourceFlags
     ) -> None:
         self.host_reports.append((self.wall_s(), node, own, state))
-        self._group_owners[node].host_state(group, own, state, detail, flags)
+        self._group_owners[node].on_resource_state(group, own, state, detail, flags)
 
     def due_s(self) -> float | None:
         """Return the next time at which something is due, on the clock of `now`."""

@@ -17,7 +17,7 @@ from quorate.lab.plan import DIRECTORY_ENVIRONMENT
 from quorate.lab.scenario import PROGRAM
 from quorate.node.config.settings import Settings
 from quorate.node.validation.asking import measure_machines
-from quorate.node.validation.conversation import run_command
+from quorate.node.validation.conversation import open_command_session
 from quorate.runtime.own_programs import python_module
 
 FIREWALL = """table inet firewall {
@@ -65,7 +65,8 @@ def test_machines_are_validated_before_they_are_members(tmp_path: Path, monkeypa
         block(lab, 2, "10.77.1.1")
         answer = python_module("quorate", "validate", "--answer")
         openings = {
-            machine.name: run_command(lab.backend.command(machine, answer)) for machine in lab.plan.node_machines
+            machine.name: open_command_session(lab.backend.command(machine, answer))
+            for machine in lab.plan.node_machines
         }
         said: list[str] = []
         report = build_report(asyncio.run(measure_machines(openings, Settings(), said.append)), "now")

@@ -27,16 +27,16 @@ async def has_ended(work: asyncio.Task[None]) -> bool:
 
 async def test_lasting_silence_delays_work_only_once_and_the_next_one_delays_it_until_it_ends() -> None:
     context = at_risk()
-    first = asyncio.create_task(context.give_way())
+    first = asyncio.create_task(context.defer_to_leases())
     assert not await has_ended(first)
     await pass_time(2 * WIDE.takeover_bound_s)
     assert first.done()
-    assert await has_ended(asyncio.create_task(context.give_way()))
+    assert await has_ended(asyncio.create_task(context.defer_to_leases()))
 
     for report in (REPORT, SILENCE):
         context.report = report
         context.wake_waiting_tasks()
-    later = asyncio.create_task(context.give_way())
+    later = asyncio.create_task(context.defer_to_leases())
     assert not await has_ended(later)
     context.report = REPORT
     context.wake_waiting_tasks()
@@ -45,7 +45,7 @@ async def test_lasting_silence_delays_work_only_once_and_the_next_one_delays_it_
 
 async def test_work_that_becomes_urgent_waits_no_longer() -> None:
     context, urgent = at_risk(), asyncio.Event()
-    work = asyncio.create_task(context.give_way(unless=urgent.is_set))
+    work = asyncio.create_task(context.defer_to_leases(unless=urgent.is_set))
     assert not await has_ended(work)
     urgent.set()
     context.wake_waiting_tasks()

@@ -12,7 +12,7 @@ from quorate.model.common_properties.cluster import CLUSTER_PROPERTIES
 from quorate.model.line_limit import MAX_LINES, PERIOD_S
 from quorate.model.resources.properties import check_value
 from quorate.node.hardening import log as sentinel_log
-from quorate.node.log import LEVELS, RETRY_PERIOD_S, DaemonLog, LibraryLog
+from quorate.node.log import LEVELS, RETRY_PERIOD_S, DaemonLog, LibraryLogHandler
 
 
 def lines(capsys: pytest.CaptureFixture[str]) -> list[dict[str, object]]:
@@ -90,7 +90,7 @@ def record(text: str, error: BaseException | None = None) -> logging.LogRecord:
 
 def test_log_lines_of_libraries_are_limited_and_omitted_lines_are_counted(capsys: pytest.CaptureFixture[str]) -> None:
     now_s = 100.0
-    library = LibraryLog(DaemonLog(), lambda: now_s)
+    library = LibraryLogHandler(DaemonLog(), lambda: now_s)
     for at in range(3 * MAX_LINES):
         library.handle(record(f"Invalid HTTP request {at}"))
     now_s += PERIOD_S
@@ -106,7 +106,7 @@ def test_log_lines_of_libraries_are_limited_and_omitted_lines_are_counted(capsys
 
 
 def test_traceback_of_a_library_is_part_of_its_log_line(capsys: pytest.CaptureFixture[str]) -> None:
-    LibraryLog(DaemonLog()).handle(record("POST /v1/groups", ValueError("odd")))
+    LibraryLogHandler(DaemonLog()).handle(record("POST /v1/groups", ValueError("odd")))
     (line,) = lines(capsys)
     assert (line["detail"], line["level"]) == ("POST /v1/groups", "error")
     assert "ValueError: odd" in str(line["traceback"])

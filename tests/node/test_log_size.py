@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from quorate.files.growing_logs import MAX_LOG_BYTES, limit_log_size
-from quorate.node.log_size import CHECK_INTERVAL_S, QUIET_INTERVAL_S, keep_logs_short
+from quorate.node.log_size import CHECK_INTERVAL_S, QUIET_INTERVAL_S, limit_log_sizes
 
 
 def test_log_is_emptied_while_a_process_writes_to_it_and_its_text_is_kept(tmp_path: Path) -> None:
@@ -40,7 +40,7 @@ async def test_every_log_of_a_node_is_emptied_when_it_is_too_long(tmp_path: Path
     for path in logs:
         path.touch()
         os.truncate(path, MAX_LOG_BYTES + 1)
-    keeping = asyncio.create_task(keep_logs_short(tmp_path))
+    keeping = asyncio.create_task(limit_log_sizes(tmp_path))
     async with asyncio.timeout(30):
         while any(path.stat().st_size for path in logs):  # noqa: ASYNC110 - a file reports no changes
             await asyncio.sleep(0.01)
@@ -58,5 +58,5 @@ async def test_logs_are_checked_less_often_while_none_of_them_grows(tmp_path: Pa
             raise asyncio.CancelledError
 
     with pytest.raises(asyncio.CancelledError):
-        await keep_logs_short(tmp_path, rest)
+        await limit_log_sizes(tmp_path, rest)
     assert pauses == [CHECK_INTERVAL_S, CHECK_INTERVAL_S, QUIET_INTERVAL_S, CHECK_INTERVAL_S, QUIET_INTERVAL_S]

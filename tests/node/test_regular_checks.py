@@ -8,14 +8,14 @@ from pathlib import Path
 import pytest
 from in_memory.node_context import SmallNode
 
-from quorate.node.context import LONGEST_REST_S
+from quorate.node.context import MAX_CHECK_WAIT_S
 
 
 @pytest.mark.usefixtures("in_virtual_time")
 async def test_task_checks_again_if_the_service_took_a_step_during_its_check(tmp_path: Path) -> None:
     context = SmallNode(tmp_path).context
     asyncio.get_running_loop().call_soon(context.wake_waiting_tasks)
-    await context.rest(0.0)
+    await context.wait_for_next_check(0.0)
     context.wake_waiting_tasks()  # during the check
-    async with asyncio.timeout(LONGEST_REST_S / 3):  # without a further step
-        await context.rest(0.0)
+    async with asyncio.timeout(MAX_CHECK_WAIT_S / 3):  # without a further step
+        await context.wait_for_next_check(0.0)

@@ -30,7 +30,7 @@ from quorate.model.records import (
     Write,
 )
 from quorate.node import store_client as store_link
-from quorate.node.store_client import PrefixedStore, carry_out
+from quorate.node.store_client import PrefixedStore, execute_request
 from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreError, StoreRefused, StoreUnavailable
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
@@ -131,11 +131,11 @@ async def test_watch_reports_only_changes_of_its_cluster_and_ends_when_closed(
 @pytest.mark.usefixtures("in_virtual_time")
 async def test_answered_request_returns_its_result_and_a_time_of_sending(store: PrefixedStore) -> None:
     before = boot_time_s()
-    outcome = await carry_out(store, READ, HASTY)
+    outcome = await execute_request(store, READ, HASTY)
     assert isinstance(outcome, Responded)
     assert before <= outcome.sent_at <= boot_time_s()
     assert isinstance(outcome.result, StoreSnapshot)
-    outcome = await carry_out(store, COMMIT, HASTY)
+    outcome = await execute_request(store, COMMIT, HASTY)
     assert isinstance(outcome, Responded)
     assert isinstance(outcome.result, CommitResult)
     assert outcome.result.succeeded
@@ -157,14 +157,14 @@ async def test_commit_that_may_have_been_executed_has_an_unknown_outcome(
 ) -> None:
     client = memory.client()
     client.inject(fault)
-    assert await carry_out(PrefixedStore(client, "p/"), COMMIT, HASTY) == expected
+    assert await execute_request(PrefixedStore(client, "p/"), COMMIT, HASTY) == expected
 
 
 @pytest.mark.parametrize("fault", [fault for fault in Fault if fault is not Fault.LATE_ANSWER])
 async def test_failed_read_is_reported_as_not_executed(memory: MemoryStore, fault: Fault) -> None:
     client = memory.client()
     client.inject(fault)
-    assert await carry_out(PrefixedStore(client, "p/"), READ, HASTY) == NotExecuted()
+    assert await execute_request(PrefixedStore(client, "p/"), READ, HASTY) == NotExecuted()
 
 
 class Raising:
@@ -196,8 +196,8 @@ class Raising:
     ],
 )
 async def test_every_error_of_the_database_becomes_a_defined_outcome(problem: StoreError, commit: object) -> None:
-    assert await carry_out(Raising(problem), COMMIT, HASTY) == commit
-    assert await carry_out(Raising(problem), READ, HASTY) == NotExecuted()
+    assert await execute_request(Raising(problem), COMMIT, HASTY) == commit
+    assert await execute_request(Raising(problem), READ, HASTY) == NotExecuted()
 
 
 @pytest.mark.parametrize("request_", [READ, COMMIT])
@@ -207,7 +207,7 @@ async def test_outcome_of_a_request_that_fails_at_once_is_returned_after_a_pause
 ) -> None:
     """The run loop asks again when it has an outcome. Without a pause it would overload a database with an alarm."""
     monkeypatch.setattr(store_link, "RETRY_PAUSE_S", 3600.0)
-    asking = asyncio.create_task(carry_out(Raising(problem), request_, HASTY))
+    asking = asyncio.create_task(execute_request(Raising(problem), request_, HASTY))
     for _ in range(20):
         await asyncio.sleep(0)
     assert not asking.done()
@@ -239,7 +239,7 @@ async def test_answer_after_the_time_limit_counts_from_when_its_request_was_sent
             await again.wait()
             return await store.read(keys=keys, prefixes=prefixes, timeout_s=timeout_s)
 
-    outcome = await carry_out(Slow(MemoryStore().client(), "/q/"), READ, HASTY)
+    outcome = await execute_request(Slow(MemoryStore().client(), "/q/"), READ, HASTY)
     assert isinstance(outcome, Responded)
     assert outcome.sent_at <= asked[0], "the lease counts from when the answered question was sent"
 
@@ -270,6 +270,6 @@ async def test_lost_transaction_is_sent_again_if_it_can_be_executed_only_once(
                 raise OutcomeUnknown("no answer")
             return await super().commit(guards, writes, timeout_s=timeout_s)
 
-    outcome = await carry_out(Losing(MemoryStore().client(), "/q/"), request_, HASTY)
+    outcome = await execute_request(Losing(MemoryStore().client(), "/q/"), request_, HASTY)
     assert isinstance(outcome, Responded) == answered
     assert sent == 1 + answered

@@ -15,7 +15,7 @@ from quorate.node.keys import key_files
 from quorate.resource_host.facilities.authority import DerivedCa
 from quorate.sdk.authority import Credentials, NoCredentials
 
-FIRST = key_files.first_keys(key_files.generate_keys("c", 1))
+FIRST = key_files.initial_keys(key_files.generate_keys("c", 1))
 
 
 def key_file(held: NodeKeys) -> bytes:
@@ -52,16 +52,16 @@ async def test_replicas_accept_only_replicas_of_the_same_resource_and_cluster(tm
     assert connects(tmp_path, own, other)
     assert own.key != other.key
     assert own.passwords == other.passwords
-    another_cluster = key_files.first_keys(key_files.generate_keys("c", 1))
+    another_cluster = key_files.initial_keys(key_files.generate_keys("c", 1))
     for stranger in (await credentials("n2", resource_id="cache"), await credentials("n2", another_cluster)):
         assert not connects(tmp_path, own, stranger)
         assert own.passwords != stranger.passwords
 
 
 async def test_replicas_connect_at_each_step_of_a_key_replacement_and_then_refuse_old_keys(tmp_path: Path) -> None:
-    accepted = key_files.accept(FIRST, key_files.generate_keys("c", 2))
-    sent = key_files.send(accepted)
-    steps = [await credentials("n1", held) for held in (FIRST, accepted, sent, key_files.refuse(sent))]
+    accepted = key_files.accept_new_keys(FIRST, key_files.generate_keys("c", 2))
+    sent = key_files.use_new_keys(accepted)
+    steps = [await credentials("n1", held) for held in (FIRST, accepted, sent, key_files.reject_old_keys(sent))]
     for earlier, later in itertools.pairwise(steps):
         for server, client in ((earlier, later), (later, earlier)):
             assert connects(tmp_path, server, client)
@@ -80,7 +80,7 @@ async def test_credentials_change_only_with_the_keys_and_damaged_keys_give_none(
     first = await authority.credentials("replica")
     assert await authority.credentials("replica") == first
     assert "PRIVATE KEY" not in repr(first)
-    file.write_bytes(key_file(key_files.accept(FIRST, key_files.generate_keys("c", 2))))
+    file.write_bytes(key_file(key_files.accept_new_keys(FIRST, key_files.generate_keys("c", 2))))
     assert await authority.credentials("replica") != first
     file.write_bytes(b"")
     with pytest.raises(NoCredentials, match="damaged"):

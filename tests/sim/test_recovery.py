@@ -185,7 +185,7 @@ def test_node_with_a_hanging_disk_waits_for_the_reports_of_others_before_its_res
     (owner,) = owners(site)
     site.nodes[owner].host.never_stop("g1")
     loop = site.daemons()[owner]
-    loop.host_state("g1", "g1b", "unable_to_stop", "its disk hangs", ResourceFlags(disk_hangs=True))
+    loop.on_resource_state("g1", "g1b", "unable_to_stop", "its disk hangs", ResourceFlags(disk_hangs=True))
     site.nodes[owner].service.step()
     site.wait(RESET_DELAY_S - 1.0)
     assert not loop.membership.is_giving_up

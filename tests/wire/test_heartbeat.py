@@ -89,9 +89,9 @@ def test_datagram_with_one_wrong_value_is_refused_or_does_no_harm(position: int,
     except BadDatagram:
         return
     loop = SentinelLoop(2, DEFAULT, session=2, boot_id="b", ended="", now=100.0)
-    loop.learn({1: ("a",)}, 100.0)
+    loop.set_peers({1: ("a",)}, 100.0)
     loop.receive("a", frame, 100.0)
-    for output in loop.take():
+    for output in loop.take_outputs():
         if isinstance(output, Send):
             unseal(seal(output.frame, KEY), KEY)
 

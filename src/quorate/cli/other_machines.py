@@ -86,15 +86,17 @@ async def measure(
     from quorate.model.base import replace
     from quorate.node.config.paths import FilePaths
     from quorate.node.config.settings import load
-    from quorate.node.validation.answering import machine_facts
+    from quorate.node.validation.answering import examine_machine
     from quorate.node.validation.asking import measure_machines
-    from quorate.node.validation.conversation import run_command
+    from quorate.node.validation.conversation import open_command_session
 
     file_paths = FilePaths.from_environment()
     if not hosts:
-        facts = await machine_facts(file_paths, storage)
+        facts = await examine_machine(file_paths, storage)
         return Measurements(machines={socket.gethostname(): facts}, storage=dict.fromkeys(storage, ""))
-    openings = {machine_of(host): run_command(ssh.on(host, ("quorate", *answer_words(storage)))) for host in hosts}
+    openings = {
+        machine_of(host): open_command_session(ssh.on(host, ("quorate", *answer_words(storage)))) for host in hosts
+    }
     settings = load(file_paths.settings)
     measured = await measure_machines(openings, settings, say_step, storage=storage, reserves=reserve, cluster=cluster)
     return replace(measured, logins={machine_of(host): host for host in hosts})

@@ -41,7 +41,7 @@ from quorate.lab.plan import (
     parse_networks,
 )
 from quorate.lab.virtual_machines import VirtualMachines
-from quorate.node.hardening import lock_in_time
+from quorate.node.hardening import lock_with_timeout
 from quorate.runtime.clock import boot_time_s
 
 LOCK_TIMEOUT_S: Final = 10.0
@@ -366,7 +366,7 @@ def _loopback_machines(directory: Path) -> tuple[Machine, ...]:
 def _locked(directory: Path) -> Iterator[None]:
     descriptor = os.open(directory, os.O_RDONLY | os.O_CLOEXEC)
     try:
-        if not lock_in_time(descriptor, LOCK_TIMEOUT_S):
+        if not lock_with_timeout(descriptor, LOCK_TIMEOUT_S):
             raise LabError("lab_busy", folder=directory, limit_s=f"{LOCK_TIMEOUT_S:.0f}")
         yield
     finally:

@@ -31,7 +31,7 @@ from quorate.runtime.tasks import Supervisor
 from quorate.telemetry import Measurements
 from quorate.wire import sentinel_channel as channel
 
-LONGEST_REST_S: Final = 1.5
+MAX_CHECK_WAIT_S: Final = 1.5
 """The maximum wait before a periodic check if the daemon takes no steps, for example during startup."""
 
 
@@ -89,7 +89,7 @@ class NodeContext:
         self._send: Callable[[channel.ToSentinel], None] | None = None
         self._stepped = asyncio.Event()
         self._steps = 0
-        self._gives_way_until: float | None = None
+        self._defer_until: float | None = None
         self._checked_after = WeakKeyDictionary[asyncio.Task[Any], int]()
         """For each periodic task, the daemon's step count before its last check."""
         self._began = boot_time_s()
@@ -127,7 +127,7 @@ class NodeContext:
         """An epoch on the newest timeline that this node knows. Available before the store has been read."""
         return max(self.view.authority.epoch, self.saved_cluster.epoch)
 
-    def quiet_networks(self) -> tuple[str, ...]:
+    def non_heartbeat_networks(self) -> tuple[str, ...]:
         """Return the names of the networks on which the nodes send no heartbeats."""
         view = self.view
         return networks_without_heartbeats(view) if view.nodes else self.saved_cluster.networks_without_heartbeats
@@ -183,8 +183,8 @@ class NodeContext:
 
     def wake_waiting_tasks(self) -> None:
         """Wake every task that waits for the daemon's next step."""
-        if self._gives_way_until is not None and not self._are_leases_at_risk():
-            self._gives_way_until = None
+        if self._defer_until is not None and not self._are_leases_at_risk():
+            self._defer_until = None
         self._steps += 1
         self._stepped.set()
         self._stepped = asyncio.Event()
@@ -193,7 +193,7 @@ class NodeContext:
         """Wait until the daemon has finished its next step."""
         await self._stepped.wait()
 
-    async def give_way(self, unless: Callable[[], object] = bool) -> None:
+    async def defer_to_leases(self, unless: Callable[[], object] = bool) -> None:
         """Wait while leases or a takeover need the store. Call this before non-urgent work.
 
         All waits for one risk time out after twice the takeover bound, because a node can stay unreachable until an
@@ -201,10 +201,10 @@ class NodeContext:
         """
         if not self._are_leases_at_risk():
             return
-        if self._gives_way_until is None:
-            self._gives_way_until = asyncio.get_running_loop().time() + 2 * self.timings.takeover_bound_s
+        if self._defer_until is None:
+            self._defer_until = asyncio.get_running_loop().time() + 2 * self.timings.takeover_bound_s
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout_at(self._gives_way_until):
+            async with asyncio.timeout_at(self._defer_until):
                 while self._are_leases_at_risk() and not unless():
                     await self.stepped()
 
@@ -214,7 +214,7 @@ class NodeContext:
             return True
         return any(known.record.suspicion is not None for known in self.view.authority.up().values())
 
-    async def rest(self, interval_s: float) -> None:
+    async def wait_for_next_check(self, interval_s: float) -> None:
         """Wait before a task's next periodic check: at least `interval_s`, and until the daemon takes a step.
 
         The daemon takes a step on every change, and otherwise about once a second. So a task checks soon after a
@@ -225,7 +225,7 @@ class NodeContext:
         due_s = loop.time() + interval_s
         if self._checked_after.get(task, self._steps) == self._steps:  # no step was taken during the last check
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(max(interval_s, LONGEST_REST_S)):
+                async with asyncio.timeout(max(interval_s, MAX_CHECK_WAIT_S)):
                     await self.stepped()
         if due_s - loop.time() > interval_s / 10:
             await asyncio.sleep(due_s - loop.time())

@@ -70,13 +70,13 @@ def lock_for_process(path: Path, timeout_s: float) -> int | None:
     path.parent.mkdir(parents=True, exist_ok=True)
     # The kernel releases the lock when this process exits.
     descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
-    if lock_in_time(descriptor, timeout_s):
+    if lock_with_timeout(descriptor, timeout_s):
         return descriptor
     os.close(descriptor)
     return None
 
 
-def lock_in_time(descriptor: int, timeout_s: float) -> bool:
+def lock_with_timeout(descriptor: int, timeout_s: float) -> bool:
     """Lock an open file or directory. Return False if another process still holds the lock after `timeout_s`.
 
     `flock` has no timeout, and a signal would also interrupt other waits in this process. So this function polls.
@@ -108,7 +108,7 @@ def is_locked(path: Path) -> bool:
     return False
 
 
-def lose_priority() -> None:
+def drop_priority() -> None:
     """Drop to normal scheduling priority. `harden` restores the real-time priority."""
     with contextlib.suppress(OSError):  # an unprivileged process may be unable to change its scheduling
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))

@@ -25,7 +25,7 @@ from quorate.runtime.overriding import override
 LEVELS: Final = ("trace", "debug", "info", "warning", "error")
 """The log levels, from the most verbose to the most severe."""
 
-NORMAL: Final = 3
+DEFAULT_LEVEL: Final = 3
 """A cluster's default `log_level`. The values 5 to 1 stand for the levels in `LEVELS`, and 0 for no logging."""
 
 RETRY_PERIOD_S: Final = 60.0
@@ -40,7 +40,7 @@ class DaemonLog:
         self._retries: dict[tuple[str, str], float] = {}
         """The recently logged retries by event and reason, and until when each is suppressed."""
 
-    def set_level(self, own: str, of_cluster: int = NORMAL) -> None:
+    def set_level(self, own: str, of_cluster: int = DEFAULT_LEVEL) -> None:
         """Set the minimum level to the more verbose of `own` and `of_cluster`.
 
         `own` is the level in node.toml, or empty. `of_cluster` is the cluster's `log_level`.
@@ -93,7 +93,7 @@ log: Final = DaemonLog()
 """The logger that the whole daemon uses."""
 
 
-class LibraryLog(logging.Handler):
+class LibraryLogHandler(logging.Handler):
     """Forwards `logging` records of the web server, asyncio and the REST API to the daemon's log.
 
     An unauthenticated client can trigger a web server message with every request. So each call site is rate-limited to

@@ -17,15 +17,15 @@ QUIET_INTERVAL_S: Final = 4.0
 DISK_TIMEOUT_S: Final = 10.0
 
 
-async def keep_logs_short(directory: Path, rest: Callable[[float], Awaitable[None]] = asyncio.sleep) -> None:
+async def limit_log_sizes(directory: Path, sleep: Callable[[float], Awaitable[None]] = asyncio.sleep) -> None:
     """Shorten every log in `directory` that grows too large, until the task is cancelled.
 
-    `rest` waits for at least the given number of seconds.
+    `sleep` waits for at least the given number of seconds.
     """
     disk = DiskWork(f"the disk of {directory}", DISK_TIMEOUT_S)
     previous, size = -1, 0
     while True:
-        await rest(QUIET_INTERVAL_S if size == previous else CHECK_INTERVAL_S)
+        await sleep(QUIET_INTERVAL_S if size == previous else CHECK_INTERVAL_S)
         with contextlib.suppress(DiskNotResponding):
             previous, size = size, await disk.run(lambda: _shorten_logs(directory))
 

@@ -28,7 +28,7 @@ class SavedClusterFile:
         self._settled.clear()
         self._changed.set()
 
-    async def settled(self) -> None:
+    async def flush(self) -> None:
         """Wait until the latest content is on disk, or its write has failed."""
         await self._settled.wait()
 

@@ -180,17 +180,19 @@ async def _commit(store: Store, request: CommitRequest, timeout_s: float) -> Com
     return committed
 
 
-async def carry_out(store: Store, request: ReadRequest | CommitRequest, timings: Timings, patience: int = 1) -> Outcome:
+async def execute_request(
+    store: Store, request: ReadRequest | CommitRequest, timings: Timings, timeout_factor: int = 1
+) -> Outcome:
     """Send a request of the daemon to the store, and return its outcome.
 
-    If it fails immediately, return after a short pause. `patience` multiplies a transaction's timeout and the intervals
+    If it fails immediately, return after a short pause. `timeout_factor` multiplies a transaction's timeout and the intervals
     between its attempts.
     """
     sent_at = boot_time_s()  # a renewed lease counts from the time before its request was sent (rule 1)
     try:
         if isinstance(request, ReadRequest):
             return await _read(store, request, timings.store_read_timeout_s)
-        timeout_s = patience * timings.store_commit_timeout_s + EXTRA_WRITE_S * (len(request.writes) - 1)
+        timeout_s = timeout_factor * timings.store_commit_timeout_s + EXTRA_WRITE_S * (len(request.writes) - 1)
         return Responded(sent_at, await _commit(store, request, timeout_s))
     except OutcomeUnknown:
         return Unknown() if isinstance(request, CommitRequest) else NotExecuted()

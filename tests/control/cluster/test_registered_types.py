@@ -30,7 +30,7 @@ from quorate.model.resources.registered_type import MAX_CODE_BYTES, MAX_REGISTER
 from quorate.model.resources.type_reports import TypesStatus
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.resource_types import InstalledTypes
-from quorate.node.tasks.type_reports import TypeReportTask, store_types
+from quorate.node.tasks.type_reports import TypeReportTask, write_type_files
 from quorate.resources.loading.own_types import TypeUnusable, manifest_in_code, types_directory
 from quorate.schema.resource_types import TypeCode
 
@@ -74,7 +74,7 @@ async def put_resource(world: NodeInMemory, **fields: Any) -> None:
 async def let_node_follow(world: NodeInMemory, root: Path, node: int = 1) -> None:
     """Run the task of a node until all nodes that are up know the type `own` as it is registered."""
     task = TypeReportTask(GivenContext(world.view, world.store, node=node, root=root), lambda: world.types)
-    task.wake.repeat()
+    task.wake.trigger()
     async with asyncio.TaskGroup() as group:
         running = group.create_task(task.run())
         assert await wait_for(world, until_type_distributed("own"), TIMEOUT_S) == "done"
@@ -222,12 +222,12 @@ async def test_node_that_cannot_use_the_registered_version_is_named(cluster: Nod
 
 def test_file_is_written_only_for_new_code_and_stays_if_its_record_is_damaged(tmp_path: Path) -> None:
     file = tmp_path / "types/own.py"
-    store_types(file.parent, {"own": RegisteredType(name="own", code=CODE)}, ())
+    write_type_files(file.parent, {"own": RegisteredType(name="own", code=CODE)}, ())
     first = file.stat().st_ino
-    store_types(file.parent, {"own": RegisteredType(name="own", code=CODE)}, ())
-    store_types(file.parent, {}, ("own",))
+    write_type_files(file.parent, {"own": RegisteredType(name="own", code=CODE)}, ())
+    write_type_files(file.parent, {}, ("own",))
     assert file.stat().st_ino == first
-    store_types(file.parent, {"own": RegisteredType(name="own", code=NEWER)}, ())
+    write_type_files(file.parent, {"own": RegisteredType(name="own", code=NEWER)}, ())
     assert file.read_text() == NEWER
 
 

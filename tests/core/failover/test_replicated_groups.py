@@ -40,7 +40,7 @@ from quorate.model.resources.replication import ALONE, CommitQuorum, DurabilityR
 from quorate.model.resources.workload import GroupIntent, GroupSpec, Move, Reason, ResourceSpec, ResourceState
 from quorate.node.service.decisions.group_owner import GroupOwner
 from quorate.node.service.decisions.outputs import ReplicaOrder
-from quorate.node.service.decisions.replicas import REPORT_INTERVAL_S, Replicas
+from quorate.node.service.decisions.replicas import REPORT_INTERVAL_S, ReplicaManager
 from quorate.runtime.overriding import override
 from quorate.schema.nodes import ConfirmOffRequest
 
@@ -105,7 +105,7 @@ class ReplicatedCluster(SmallCluster):
             self.replicas[other] = replace(self.replicas[other], position=state.position)
         state = replace(state, followers=followers)
         self.replicas[node] = state
-        group_owner.replicas.reported("r", state)
+        group_owner.replicas.on_report("r", state)
 
     def _obey_order(self, node: int, order: ReplicaOrder) -> None:
         state = self.replicas.get(node, ReplicaState())
@@ -587,7 +587,7 @@ def test_only_member_gets_a_new_copy_in_strict_mode() -> None:
 def test_primary_in_strict_mode_that_no_replica_follows_starts_but_acknowledges_nothing() -> None:
     cluster = running(required_standbys=1)
     replicas, spec = cluster._group_owners[1].replicas, cluster.view.resources["r"].record
-    replicas.reported("r", replace(cluster.replicas[1], in_force=None, is_not_followed=True))
+    replicas.on_report("r", replace(cluster.replicas[1], in_force=None, is_not_followed=True))
     (request,) = replicas.step("g", cluster.now, cluster.incarnation(1), frozenset())
     assert isinstance(request, CommitRequest)
     cluster.commit(request.guards, request.writes)
@@ -798,7 +798,7 @@ def test_primary_that_no_replica_follows_records_that_it_goes_on_alone_before_it
     cluster = ReplicatedCluster()
     cluster.run()
     replicas, spec = cluster._group_owners[1].replicas, cluster.view.resources["r"].record
-    replicas.reported("r", replace(cluster.replicas[1], in_force=None, is_not_followed=True))
+    replicas.on_report("r", replace(cluster.replicas[1], in_force=None, is_not_followed=True))
     assert replicas.promotion(spec, cluster.incarnation(1)) is None
     (request,) = replicas.step("g", cluster.now, cluster.incarnation(1), frozenset())
     assert isinstance(request, CommitRequest)
@@ -932,9 +932,9 @@ def test_primary_that_stops_goes_on_without_a_replica_that_is_lost_meanwhile() -
     """A file system on a replicated disk writes when it is unmounted, so its stop would wait for ever."""
     cluster = ReplicatedCluster()
     cluster.run()
-    now, replicas = cluster.view.assignments["g"].record, Replicas(1, cluster.view)
+    now, replicas = cluster.view.assignments["g"].record, ReplicaManager(1, cluster.view)
     cluster.put(keys.ASSIGNMENT + "g", replace(now, phase="stop", to=2, number=now.number + 1))
-    replicas.reported("r", replace(cluster.replicas[1], followers={}))
+    replicas.on_report("r", replace(cluster.replicas[1], followers={}))
 
     request = next(replicas.step("g", cluster.now, now.incarnation, frozenset()))
 
@@ -957,11 +957,11 @@ def test_replica_whose_new_copy_is_lost_at_once_gets_another_one() -> None:
     cluster.run()
     cluster.silent.add(3)
     cluster.disconnect(3)
-    replicas, whole = Replicas(3, cluster.view), cluster.replicas[3]
+    replicas, whole = ReplicaManager(3, cluster.view), cluster.replicas[3]
 
     def steps_after(*states: ReplicaState) -> list[type]:
         for state in states:
-            replicas.reported("r", state)
+            replicas.on_report("r", state)
         wanted = replicas.step("g", cluster.now, cluster.incarnation(3), frozenset())
         return [type(one.step) for one in wanted if isinstance(one, ReplicaOrder)]
 

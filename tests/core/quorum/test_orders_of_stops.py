@@ -159,7 +159,7 @@ def check_all_find_the_database(state: State) -> None:
         context = GivenContext(node=node, nodes=state.specs(state.known[node - 1]))
         context.heard_nodes = state.heard_by(node)
         peers = PeerEndpoints(context, lambda: True)
-        peers.heard_changed()
+        peers.on_report()
         assert working & set(peers.endpoints()), (node, state)
 
 

@@ -46,7 +46,7 @@ from quorate.model.versions import RELEASE
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.witness_log import SeenWitnessLog
 from quorate.node.keys.certificate_signer import CertificateSigner, issue_credentials, node_files
-from quorate.node.keys.key_files import first_keys, generate_keys
+from quorate.node.keys.key_files import generate_keys, initial_keys
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.service.support_data import SupportData
 from quorate.ports.secret_keys import SecretKeys
@@ -287,7 +287,7 @@ def make_pki(file_paths: FilePaths, node: int = 1) -> pki.CertificateAndKey:
     """Write the certificates and keys of a node. Return the user authority."""
     key = pki.generate_key()
     request = pki.create_csr(key, f"node{node}").decode()
-    credentials = issue_credentials(first_keys(generate_keys("test", 1)), request, node_spec(node))
+    credentials = issue_credentials(initial_keys(generate_keys("test", 1)), request, node_spec(node))
     pki.write_files(file_paths.pki, node_files(credentials, key))
     return pki.load_ca(file_paths.pki, key_names.USER_CA, key_names.USER_CA_KEY)
 

@@ -48,10 +48,10 @@ _SENTINEL = """
 import signal, sys
 from pathlib import Path
 from quorate.node.sentinel.processes import Children
-from quorate.node.sentinel.process_rights import ProcessRights
+from quorate.node.sentinel.process_rights import PrivilegeDropper
 from quorate.node.config.paths import FilePaths
 paths = FilePaths(Path(sys.argv[1]))
-children = Children(paths.log, lambda _: None, lambda *_: None, lambda _: True, ProcessRights(paths))
+children = Children(paths.log, lambda _: None, lambda *_: None, lambda _: True, PrivilegeDropper(paths))
 children.keep("host-shared", tuple(sys.argv[2:]), 0.0)
 signal.pause()
 """

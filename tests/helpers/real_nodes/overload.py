@@ -8,7 +8,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from quorate.node.sentinel.freezer import FREEZES
+from quorate.node.sentinel.freezer import FREEZE_LOG_PREFIX
 from quorate.node.sentinel.node_processes import HANG_LOG_PREFIX
 from quorate.node.sentinel.sentinel import TERMINATE_LOG_PREFIX
 
@@ -55,7 +55,7 @@ class NodeLogs:
             stops = [
                 line
                 for line in lines
-                if any(words in line for words in (TERMINATE_LOG_PREFIX, FREEZES, HANG_LOG_PREFIX))
+                if any(words in line for words in (TERMINATE_LOG_PREFIX, FREEZE_LOG_PREFIX, HANG_LOG_PREFIX))
             ]
             found += [f"{path.parent.name}: {line}" for line in stops]
         return found

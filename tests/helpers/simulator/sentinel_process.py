@@ -115,7 +115,7 @@ class SimSentinel:
             sessions=parts.sessions,
         )
         loop.exchange.seen_logs = self._disk.seen
-        loop.learn({n: self._options.networks for n in self._media.nodes if n != machine.number}, machine.clock())
+        loop.set_peers({n: self._options.networks for n in self._media.nodes if n != machine.number}, machine.clock())
         return loop
 
     def replace_program(self, for_s: float) -> None:
@@ -195,20 +195,20 @@ class SimSentinel:
         now = self._machine.clock()
         match message:
             case Order():
-                self.loop.order(message, now)
+                self.loop.on_order(message, now)
             case Renewal():
-                self.loop.renewal(message, now)
+                self.loop.on_renewal(message, now)
             case SuspendLimits(groups=groups):
                 if self._options.can_suspend:
                     self.loop.limit_suspension({one.group: one.limit_s for one in groups})
             case None:
-                self.loop.progress(now)
+                self.loop.on_progress(now)
         self.step()
 
     def member_log(self, log: MemberLog, *, in_use: bool, led: bool) -> None:
         """Let the sentinel process the service's report about the log of the node's database member."""
         if self.loop is not None and (log, in_use, led) != (self.loop.log, self.loop.log_in_use, self.loop.log_led):
-            self.loop.member_log(log, self._machine.clock(), in_use=in_use, led=led)
+            self.loop.set_member_log(log, self._machine.clock(), in_use=in_use, led=led)
             self.step()
 
     def report_now(self) -> None:
@@ -230,7 +230,7 @@ class SimSentinel:
         machine, loop = self._machine, self.loop
         if loop is None:
             return
-        for output in loop.take():
+        for output in loop.take_outputs():
             match output:
                 case Send(node=to, network=network, frame=frame):
                     self._network.send(machine.number, to, network, frame)
@@ -302,7 +302,7 @@ class SimSentinel:
 
         def settled() -> None:
             if self.loop is loop and self._freezes == freezes and not self._host.leftovers:
-                loop.settled(groups, machine.clock())
+                loop.on_settled(groups, machine.clock())
                 self.step()
 
         machine.after(within, lambda: machine.when_running("sentinel", settled))

@@ -26,14 +26,14 @@ from quorate.core.network.paths import PathState
 from quorate.model.base import replace
 from quorate.model.records import CommitResult, StoreSnapshot
 from quorate.model.resources.workload import ResourceState
-from quorate.node.service.decisions.loop import QUIET_STEP_S, DaemonDecisions
+from quorate.node.service.decisions.loop import IDLE_STEP_S, DaemonDecisions
 from quorate.node.service.decisions.outputs import (
-    Decided,
+    AssignmentDecided,
+    GroupSettled,
     HostCommand,
     NeedHost,
     Prepare,
     ReplicaOrder,
-    Settled,
     StoreRequest,
 )
 from simulator.channel import Channel
@@ -157,7 +157,7 @@ class SimService:
     def take_report(self, report: Report) -> None:
         """Let the service process a report of its sentinel."""
         if self.loop is not None:
-            self.loop.report(report)
+            self.loop.on_report(report)
             self._disk.look(report)
             if not self._channel.has_newer_report:  # as in `node.service.sentinel_connection`
                 self._look()
@@ -165,7 +165,7 @@ class SimService:
     def take_paths(self, paths: tuple[PathState, ...], duplicate_nodes: tuple[int, ...]) -> None:
         """Let the service process the sentinel's measurements of the paths to other nodes."""
         if self.loop is not None:
-            self.loop.paths_measured(paths, duplicate_nodes)
+            self.loop.on_paths(paths, duplicate_nodes)
 
     def take_host(self, reported: State | Inventory) -> None:
         """Let the service process what the resource host reports, as `node.service.hosts` does.
@@ -184,7 +184,7 @@ class SimService:
             loop.hosts_ready = True
             loop.update_shared_host(ready=True)
             loop.view.all_dirty = True
-            loop.host_lost(_known_resources(loop) - reported.keys())
+            loop.on_host_lost(_known_resources(loop) - reported.keys())
             self.step()
 
     def _state_seen(self, resource: str, state: ResourceState, detail: str) -> None:
@@ -192,14 +192,14 @@ class SimService:
         if loop is not None and resource in _known_resources(loop):
             known = loop.view.resources.get(resource)
             running = (group for group, run in loop.runs.items() if resource in run.resources)
-            loop.host_state(known.record.group if known else next(running), resource, state, detail)
+            loop.on_resource_state(known.record.group if known else next(running), resource, state, detail)
             self.step()
 
     def host_contact_lost(self) -> None:
         """Let the service process the loss of its connection to the resource host."""
         if self.loop is not None:
             self.loop.update_shared_host(ready=False)
-            self.loop.contact_lost(_known_resources(self.loop))
+            self.loop.on_contact_lost(_known_resources(self.loop))
 
     # ---------------------------------------------------------------- run loop
 
@@ -220,11 +220,11 @@ class SimService:
         if self.has_read:
             loop.clear_stopping()
         loop.step(machine.clock())
-        for output in loop.take():
+        for output in loop.take_outputs():
             match output:
                 case Order() | Renewal() | SuspendLimits():
                     self._channel.send(output)
-                case StoreRequest(id=number, request=request, patience=patience):
+                case StoreRequest(id=number, request=request, timeout_factor=patience):
                     self._store_request(number, request, patience)
                 case HostCommand(group=group, command=command):
                     self._host.send(group, command)
@@ -232,9 +232,9 @@ class SimService:
                     self._timeline.counts[(rule, branch)] += 1
                 case ReplicaOrder():
                     pass  # the simulated groups have no replicas: `simulator.replication` tests these rules
-                case Prepare() | NeedHost() | Settled():
+                case Prepare() | NeedHost() | GroupSettled():
                     pass
-                case Decided(assignment=assignment):
+                case AssignmentDecided(assignment=assignment):
                     self._timeline.trace(
                         machine.number, f"assigns {assignment.group} to {assignment.owner} ({assignment.cause})"
                     )
@@ -246,7 +246,7 @@ class SimService:
     def _look(self) -> None:
         """Run a step if something has changed or is due, or if the last step was long ago."""
         loop, now = self.loop, self._machine.clock()
-        if loop is None or loop.needs_step(now) or now - self._stepped_at >= QUIET_STEP_S:
+        if loop is None or loop.needs_step(now) or now - self._stepped_at >= IDLE_STEP_S:
             self.step()
         else:
             self._wait()
@@ -308,7 +308,7 @@ class SimService:
 
         def take(outcome: Outcome) -> None:
             if self.loop is not None and self.generation == generation:
-                self.loop.outcome(number, outcome, machine.clock())
+                self.loop.on_outcome(number, outcome, machine.clock())
                 self.step()
 
         def made(result: StoreSnapshot | CommitResult | None, *, sure: bool) -> None:
@@ -345,7 +345,7 @@ class SimService:
             if not isinstance(result, StoreSnapshot):
                 machine.after(READ_PAUSE_S, lambda: self._read_all() if self.generation == generation else None)
                 return
-            self.loop.read_all(result.position, result.items)
+            self.loop.on_full_read(result.position, result.items)
             self.watched_revision = result.position.revision
             self.step()
             self.poke_watch()
@@ -377,7 +377,7 @@ class SimService:
             self._deliver_after(WATCH_RETRY_S)
             return
         for batch in self._engine.changes_after(self.watched_revision, ""):
-            loop.watched(batch.position, batch.changes)
+            loop.on_watch(batch.position, batch.changes)
             self.watched_revision = batch.position.revision
         self.step()
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from quorate.model.problems import Refused
-from quorate.node.config.settings import DESCRIPTIONS, Settings, check, load, settings_text
+from quorate.node.config.settings import DESCRIPTIONS, Settings, check, load, render_settings
 
 KEYS = tuple(Settings.__struct_fields__)
 
@@ -127,11 +127,11 @@ def test_every_setting_has_a_description_for_the_written_file() -> None:
 
 
 def test_written_file_without_chosen_values_gives_the_defaults() -> None:
-    assert check(tomllib.loads(settings_text({})), "written") == Settings()
+    assert check(tomllib.loads(render_settings({})), "written") == Settings()
 
 
 def test_commented_lines_of_the_written_file_show_the_defaults() -> None:
-    text = settings_text({})
+    text = render_settings({})
     uncommented = "\n".join(line.removeprefix("# ") for line in text.splitlines() if " = " in line)
     assert check(tomllib.loads(uncommented), "written") == Settings()
 
@@ -143,5 +143,5 @@ def test_chosen_settings_are_read_back_from_the_written_file() -> None:
         "lock_memory": False,
         "shutdown_limit_s": 2.5,
     }
-    read = check(tomllib.loads(settings_text(chosen)), "written")
+    read = check(tomllib.loads(render_settings(chosen)), "written")
     assert {key: getattr(read, key) for key in chosen} == chosen

@@ -32,7 +32,7 @@ CRC = '{"level":"fatal","msg":"failed to read WAL, cannot be repaired","error":"
 
 
 def member_of(context: GivenContext, age: MemberAge) -> LocalMember:
-    return LocalMember(context, lambda _: True, age.may_start, age.member_removed)
+    return LocalMember(context, lambda _: True, age.may_start, age.on_member_removed)
 
 
 async def no() -> bool:
@@ -51,7 +51,7 @@ async def test_node_requests_a_new_member_for_an_older_disk_as_an_operator_would
         )
         context = GivenContext(world.view, world.store, root=tmp_path, settings=SETTINGS)
         age = MemberAge(context, no, listed)
-        age.stopped = OlderLog(())
+        age.blocked_by = OlderLog(())
         await MemberRebuild(context, age, world, member_of(context, age))._request_rebuild()
         await world.caught_up()
         assert world.view.node_intent(1).rebuild
@@ -108,6 +108,6 @@ async def test_only_a_new_exit_of_etcd_shows_damage_and_the_damaged_files_are_ke
 
 def test_member_with_changes_that_the_database_lacks_waits_for_a_person(tmp_path: Path) -> None:
     age = MemberAge(GivenContext(root=tmp_path), no, listed)
-    age.stopped = LogAhead(())
-    age.damaged("panic")
+    age.blocked_by = LogAhead(())
+    age.mark_corrupt("panic")
     assert not age.needs_rebuild

@@ -149,7 +149,7 @@ async def test_node_that_gets_no_vote_seldom_asks_an_unchanged_database(
         step = 0
 
         @override
-        async def rest(self, interval_s: float) -> None:
+        async def wait_for_next_check(self, interval_s: float) -> None:
             self.step = next(steps)
             if self.step == 40:
                 self.view.apply(Position(1, 6), [])

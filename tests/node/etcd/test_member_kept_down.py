@@ -73,7 +73,7 @@ async def test_stopped_member_stays_stopped_after_a_restart_until_it_is_rebuilt(
     restarted = member_age(tmp_path, [])
     assert not await restarted.may_start()
     assert "changes that the cluster database does not have" in restarted.problem()
-    restarted.member_removed()
+    restarted.on_member_removed()
     await restarted.check()
     assert not is_stopped(restarted), "the new member is not compared with what the former one had"
     assert await member_age(tmp_path, []).may_start()
@@ -86,7 +86,7 @@ async def test_member_is_stopped_if_the_database_no_longer_lists_its_id(
     """The disk is a copy from a time before the member was rebuilt. With such a disk, etcd exited again and again."""
     age = member_age(tmp_path, [False])
     for _ in range(2):
-        age.looked(member, 7, led=False)
+        age.record_progress(member, 7, led=False)
     await age.check()
     assert is_stopped(age) != runs
     assert ("a removed etcd member" in age.problem()) != runs
@@ -101,7 +101,7 @@ async def test_member_does_not_start_if_its_node_remembers_more_of_its_log(tmp_p
     write_log(FilePaths(tmp_path).store / "node-1", int.from_bytes(member, "big"), last_entry)
     before = member_age(tmp_path, [])
     for _ in range(2):
-        before.looked(0xB1, 7, led=True)
+        before.record_progress(0xB1, 7, led=True)
     await before.save()
     restarted = member_age(tmp_path, [False])
     assert await restarted.may_start() == (last_entry == 7)
@@ -129,7 +129,7 @@ async def test_slow_comparison_of_a_removed_member_neither_stops_nor_starts_the_
     previous = member_age(tmp_path, [])
 
     async def is_ahead() -> bool:
-        age.member_removed()
+        age.on_member_removed()
         return ahead
 
     age = MemberAge(previous._context, is_ahead, previous._is_listed)

@@ -63,7 +63,7 @@ class Cluster(GivenContext):
         return decode(entry.value, NodeSpec, KEY)
 
     @override
-    async def rest(self, interval_s: float) -> None:
+    async def wait_for_next_check(self, interval_s: float) -> None:
         self.steps_left -= 1
         if self.steps_left < 0:
             raise asyncio.CancelledError

@@ -9,7 +9,7 @@ import pytest
 
 from quorate.adapters.etcd.messages import Member
 from quorate.adapters.etcd.peers import PeerUnreachable
-from quorate.node.etcd.temporary_member import peer_list, settled_members
+from quorate.node.etcd.temporary_member import peer_list, wait_for_stable_members
 
 ONE = Member(id=1, name="node-1", peerURLs=("https://10.0.0.1:2380",))
 TWO = Member(id=2, name="node-2", peerURLs=("https://10.0.0.2:2380",))
@@ -33,18 +33,18 @@ class Log:
 async def test_member_list_is_used_only_when_it_no_longer_grows() -> None:
     log = Log(None, (), (), (ONE,), (ONE,), (ONE, TWO), (ONE, TWO, QUORUM))
     needed = [*ONE.peerURLs, *TWO.peerURLs]
-    assert await settled_members(log.ask, needed, pause_s=0) == (ONE, TWO, QUORUM)
+    assert await wait_for_stable_members(log.ask, needed, pause_s=0) == (ONE, TWO, QUORUM)
 
 
 async def test_member_list_is_used_without_a_member_that_was_removed() -> None:
     log = Log((ONE, TWO), (ONE, TWO, QUORUM), (ONE, QUORUM), (ONE, QUORUM))
-    assert await settled_members(log.ask, ONE.peerURLs, pause_s=0) == (ONE, QUORUM)
+    assert await wait_for_stable_members(log.ask, ONE.peerURLs, pause_s=0) == (ONE, QUORUM)
 
 
 async def test_member_list_is_not_used_while_a_needed_member_is_missing() -> None:
     with pytest.raises(TimeoutError):
         async with asyncio.timeout(0.05):
-            await settled_members(Log((ONE,)).ask, TWO.peerURLs, pause_s=0)
+            await wait_for_stable_members(Log((ONE,)).ask, TWO.peerURLs, pause_s=0)
 
 
 def test_member_without_a_name_is_listed_as_the_quorum_resource() -> None:

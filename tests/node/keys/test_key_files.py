@@ -29,9 +29,9 @@ def directory(tmp_path: Path) -> Path:
 def states(directory: Path) -> list[NodeKeys]:
     """Return the keys before a replacement, and after each of its steps."""
     held = key_files.read_keys(directory)
-    accepted = key_files.accept(held, key_files.generate_keys("c", 2))
-    sent = key_files.send(accepted)
-    return [held, accepted, sent, key_files.refuse(sent)]
+    accepted = key_files.accept_new_keys(held, key_files.generate_keys("c", 2))
+    sent = key_files.use_new_keys(accepted)
+    return [held, accepted, sent, key_files.reject_old_keys(sent)]
 
 
 def understands(directory: Path, server: NodeKeys, client: NodeKeys) -> bool:
@@ -126,9 +126,9 @@ def test_interrupted_step_of_a_key_replacement_can_be_repeated(directory: Path) 
     new = accepted.coming
     assert new is not None
     steps = (
-        (before, accepted, lambda found: key_files.accept(found, new)),
-        (accepted, sent, key_files.send),
-        (sent, refused, key_files.refuse),
+        (before, accepted, lambda found: key_files.accept_new_keys(found, new)),
+        (accepted, sent, key_files.use_new_keys),
+        (sent, refused, key_files.reject_old_keys),
     )
     for earlier, later, step in steps:
         contents = list(key_files.key_files(later).items())

@@ -49,7 +49,7 @@ class Nodes:
             node: GivenContext(world.view, world.store, node=node, root=root / f"node{node}") for node in (1, 2, 3)
         }
         self.directories = {node: context.file_paths.pki for node, context in self.contexts.items()}
-        first = key_files.first_keys(key_files.generate_keys("test", 1))
+        first = key_files.initial_keys(key_files.generate_keys("test", 1))
         for node, directory in self.directories.items():
             load_or_create_key(directory)
             key_files.write_keys(directory, first, node_spec(node))
@@ -145,7 +145,7 @@ async def test_a_copy_of_a_machine_does_not_take_the_turn_of_the_original(nodes:
 async def test_node_keeps_its_keys_if_the_database_is_silent_during_a_replacement(nodes: Nodes) -> None:
     """During a replacement each member restarts. With two voters, the database does not answer during that time."""
     held = key_files.read_keys(nodes.directories[1])
-    accepted = key_files.accept(held, key_files.generate_keys("test", 2))
+    accepted = key_files.accept_new_keys(held, key_files.generate_keys("test", 2))
     key_files.write_keys(nodes.directories[1], accepted, node_spec(1))
     await nodes.parts[2].check(silent=True)
     assert nodes.key_progress(2) == FIRST
@@ -156,7 +156,7 @@ async def test_node_takes_no_keys_if_those_of_the_other_nodes_do_not_fit_togethe
 ) -> None:
     """One of the other nodes was evicted, and may be under the control of an attacker."""
     for node in (1, 2):
-        own = key_files.first_keys(key_files.generate_keys("test", node))
+        own = key_files.initial_keys(key_files.generate_keys("test", node))
         later = replace(own, key_progress=KeyStatus(number=5, step="refuse"))
         key_files.write_keys(nodes.directories[node], later, node_spec(node))
     await nodes.parts[3].check(silent=True)

@@ -21,7 +21,7 @@ def lists(monkeypatch: pytest.MonkeyPatch, *members: Member) -> None:
     async def answer(*_: object) -> tuple[Member, ...]:
         return members
 
-    monkeypatch.setattr("quorate.node.quorum.light_temporary_member.listed_by", answer)
+    monkeypatch.setattr("quorate.node.quorum.light_temporary_member.fetch_members", answer)
 
 
 async def test_only_a_temporary_member_that_was_started_is_logged_as_started(
@@ -46,7 +46,7 @@ async def test_an_error_at_the_start_does_not_count_as_a_running_member(
     with pytest.raises(FileNotFoundError):  # there is no authority that could sign its certificate
         await temporary_member.start(OTHER)
     assert temporary_member.replaced_node is None
-    assert not temporary_member.nothing_runs, "what was made for it must be removed first"
+    assert not temporary_member.is_stopped, "what was made for it must be removed first"
     node.context.processes = {"service": 1}
     await temporary_member.stop()
-    assert temporary_member.nothing_runs
+    assert temporary_member.is_stopped

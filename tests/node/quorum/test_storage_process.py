@@ -16,7 +16,7 @@ from quorate.model.base import encode, replace
 from quorate.node.config.paths import FilePaths
 from quorate.node.quorum import storage_process
 from quorate.node.quorum.quorum_resource import QuorumStorageConnection
-from quorate.node.quorum.storage_process import QuorumStorageProcess, StorageNote
+from quorate.node.quorum.storage_process import QuorumStorageProcess, StorageState
 from quorate.ports.quorum_storage import Progress
 from quorate.runtime.threads import in_thread
 from quorate.wire.quorum_channel import StorageOrder, StorageProcessStatus
@@ -57,7 +57,7 @@ class Service:
 @contextlib.asynccontextmanager
 async def running(file_paths: FilePaths, first: StorageOrder) -> AsyncIterator[Service]:
     service = Service(file_paths)
-    service.connection.order(first)
+    service.connection.send_order(first)
     tasks = [asyncio.create_task(work) for work in (QuorumStorageProcess(file_paths).run(), service.connection.run())]
     try:
         yield service
@@ -73,7 +73,7 @@ async def test_older_storage_is_refused_only_if_the_cluster_has_a_member_there(
 ) -> None:
     """A new folder was once refused if it had the name of a quorum storage that the cluster had given up."""
     directory, file_paths = await used_storage(tmp_path)
-    file_paths.quorum_seen.write_bytes(encode(StorageNote(path=str(directory), term=3, index=900)))
+    file_paths.quorum_seen.write_bytes(encode(StorageState(path=str(directory), term=3, index=900)))
     async with running(file_paths, order(directory, known=known)) as node:
         status = await node.until(lambda status: status.controls_storage or bool(status.code))
     assert (status.controls_storage, status.code) == (not code, code)
@@ -84,7 +84,7 @@ async def test_node_that_controls_a_storage_without_the_data_of_the_member_says_
     async with running(file_paths, replace(order(directory, known=True), member="a1")) as node:
         status = await node.until(lambda status: bool(status.code))
         assert (status.controls_storage, status.lacks_data, status.code) == (True, True, "quorum_member_missing")
-        node.connection.order(order(directory, known=True))  # the cluster has removed this member
+        node.connection.send_order(order(directory, known=True))  # the cluster has removed this member
         assert not (await node.until(lambda status: not status.code)).lacks_data
 
 
@@ -96,7 +96,7 @@ async def test_new_authorities_restart_the_member_while_the_node_keeps_the_stora
     async with running(file_paths, first) as node:
         await node.until(lambda status: status.runs)
         before = (await observer.evidence()).claim
-        node.connection.order(replace(first, authorities="new"))
+        node.connection.send_order(replace(first, authorities="new"))
         await node.until(lambda status: status.runs and status.authorities == "new")
         after = (await observer.evidence()).claim
     assert before is not None
@@ -117,7 +117,7 @@ async def test_node_whose_member_does_not_end_stops_saying_that_it_controls_the_
     async with running(file_paths, first) as node:
         with await in_thread(pipe.open, "w"):
             await node.until(lambda status: status.runs)
-            node.connection.order(replace(first, mode="release"))
+            node.connection.send_order(replace(first, mode="release"))
             await node.until(lambda status: not status.controls_storage)
             assert (await Directory(directory, timeout_s=20.0).evidence()).locked, "the member can still write"
 
@@ -129,7 +129,7 @@ async def test_member_that_the_cluster_has_replaced_makes_way_for_the_new_one(tm
     first = replace(order(directory, known=True), member="a1", argv=("sleep", "600"))
     async with running(file_paths, first) as node:
         await node.until(lambda status: status.runs)
-        node.connection.order(replace(first, member="b2"))
+        node.connection.send_order(replace(first, member="b2"))
         await node.until(lambda status: status.lacks_data and not status.runs)
 
 

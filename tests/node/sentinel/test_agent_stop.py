@@ -14,7 +14,7 @@ from real_nodes.under_watch import until
 
 from quorate.model.base import replace
 from quorate.node.config.paths import FilePaths
-from quorate.node.sentinel.agent_stop import AgentStop
+from quorate.node.sentinel.agent_stop import AgentStopper
 from quorate.node.sentinel.holdings import HandleRegistry
 from quorate.resource_host.facilities.start_notes import StartNotes
 from quorate.resources.ocf.metadata import ROOT
@@ -37,8 +37,8 @@ class Node:
     def __init__(self, directory: Path) -> None:
         self.directory, self.paths = directory, FilePaths(directory)
         self.paths.hosts.mkdir(parents=True)
-        self.paths.start_notes.parent.mkdir(parents=True, exist_ok=True)
-        self.agents = AgentStop(self.paths)
+        self.paths.start_markers.parent.mkdir(parents=True, exist_ok=True)
+        self.agents = AgentStopper(self.paths)
         self.handles = HandleRegistry(self.paths.handles, "boot", self.agents)
         self.handles.add(OtherHandle("r"), "shared", "r")
 
@@ -46,7 +46,7 @@ class Node:
         (self.directory / "change").touch()
         (self.directory / "stop").write_text(stop)
         spec = Open("r", type_name, "link", {"at": str(self.directory)}, may_use_disk=False)
-        notes = StartNotes(self.paths.start_notes, self.paths.hosts, "shared")
+        notes = StartNotes(self.paths.start_markers, self.paths.hosts, "shared")
         notes.write(spec, 1, changes_more=True)
         notes.update(replace(spec, may_use_disk=may_use_disk), set())  # the disk is added later, and removed again
         notes.update(replace(spec, properties={"at": "/changed", "stop_timeout_ms": timeout_ms}), {"stop_timeout_ms"})

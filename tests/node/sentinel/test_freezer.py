@@ -50,7 +50,7 @@ class Node:
         page = stack.enter_context(contextlib.closing(LeaseWriter(directory / "lease")))
         self.page = stack.enter_context(contextlib.closing(LeaseReader(directory / "lease")))
         self.freezer = Freezer(self.group, self.holdings, page, self.settled.append)
-        self.freezer.learn(GroupLimit(name, 60.0, (f"{name}-program",)) for name in BOTH)
+        self.freezer.set_groups(GroupLimit(name, 60.0, (f"{name}-program",)) for name in BOTH)
         stack.callback(self.freezer.kill_all)
         self._clock = itertools.count(0.0, 2.0)
 

@@ -16,7 +16,7 @@ from quorate.node.sentinel.hand_over import (
     HandOver,
     ShutdownState,
     read,
-    renumbered,
+    remap_descriptors,
     write,
 )
 from quorate.node.sentinel.heartbeat_sockets import HeartbeatSocket
@@ -32,7 +32,7 @@ PEERS = {2: ("a",)}
 
 def new_loop(session: int) -> SentinelLoop:
     loop = SentinelLoop(1, DEFAULT, session=session, boot_id="b", ended="", now=100.0)
-    loop.learn(PEERS, 100.0)
+    loop.set_peers(PEERS, 100.0)
     return loop
 
 
@@ -51,12 +51,12 @@ def loop() -> SentinelLoop:
         members=(PEER,),
         required=(PEER,),
     )
-    made.order(order, 100.0)
-    made.renewal(Renewal("1.a", 3, 100.1), 100.1)
+    made.on_order(order, 100.0)
+    made.on_renewal(Renewal("1.a", 3, 100.1), 100.1)
     envelope = Envelope(session=9, to_session=7, counter=5, echo_sent_at=100.0, echo_held_us=0, echo_here=True)
     beat = Heartbeat(PEER, epoch=3, sent_at=50.0, serial=40, up=True, heard=(1,), boot_id="c")
     made.receive("a", Frame(beat, envelope), 100.2)
-    made.take()
+    made.take_outputs()
     return made
 
 
@@ -106,7 +106,7 @@ def test_damaged_or_foreign_state_is_refused(loop: SentinelLoop, tmp_path: Path)
 
 
 def test_sockets_get_their_new_numbers_and_the_others_are_left_out(loop: SentinelLoop) -> None:
-    state = renumbered(state_of(loop), {4: 20, 8: 21, 10: 22}, "request", 5)
+    state = remap_descriptors(state_of(loop), {4: 20, 8: 21, 10: 22}, "request", 5)
     assert (state.lock, state.service, state.hosts, state.heartbeat_sockets[0].descriptor) == (20, -1, (22,), 21)
     assert (state.request, state.stand_in) == ("request", 5)
 
@@ -116,12 +116,12 @@ def test_loop_continues_its_lease_its_session_and_its_knowledge_of_the_peers(loo
     assert state is not None
     following = new_loop(state.session)
     following.resume(state, 100.3)
-    assert following.take() == [], "nothing is answered twice"
+    assert following.take_outputs() == [], "nothing is answered twice"
     assert following.lease.lease_until == loop.lease.lease_until == 101.5
     assert following.lease.acting(100.3)
     assert [peer.node for peer in following.links.heard(100.3)] == [2]
     following.tick(100.4)
-    (sent,) = (one for one in following.take() if isinstance(one, Send))
+    (sent,) = (one for one in following.take_outputs() if isinstance(one, Send))
     before = new_loop(7)
     before.tick(100.4)
     assert (sent.frame.envelope.session, sent.frame.envelope.to_session) == (7, 9)
@@ -130,7 +130,7 @@ def test_loop_continues_its_lease_its_session_and_its_knowledge_of_the_peers(loo
     answer = Acknowledgement(PEER, ME, 3, 100.4)
     newer = Envelope(session=9, to_session=7, counter=6, echo_sent_at=100.4)
     following.receive("a", Frame(answer, newer), 100.5)
-    assert not [one for one in following.take() if isinstance(one, LeaseExtended)], "votes do not block"
+    assert not [one for one in following.take_outputs() if isinstance(one, LeaseExtended)], "votes do not block"
 
 
 def test_lease_does_not_become_longer_and_is_not_handed_over_while_resources_end(loop: SentinelLoop) -> None:

@@ -39,8 +39,8 @@ class Exchange:
         for node, own in PEERS.items():
             others = tuple(peer for peer in PEERS.values() if peer != own)
             loop = SentinelLoop(node, self.timings, session=node, boot_id=str(node), ended="", now=self.now)
-            loop.learn({peer.node: NETWORKS for peer in others}, self.now)
-            loop.order(
+            loop.set_peers({peer.node: NETWORKS for peer in others}, self.now)
+            loop.on_order(
                 Order(
                     1,
                     own.incarnation,
@@ -56,7 +56,7 @@ class Exchange:
                 self.now,
             )
             self.loops[node] = loop
-        self.loops[1].renewal(Renewal(PEERS[1].incarnation, 1, self.now), self.now)
+        self.loops[1].on_renewal(Renewal(PEERS[1].incarnation, 1, self.now), self.now)
         for at_s, node in enumerate(PEERS):  # the nodes begin at unrelated times
             self.loops[node].tick(self.now + at_s * 0.29 * self.timings.heartbeat_s)
 
@@ -69,7 +69,7 @@ class Exchange:
         arrivals: list[tuple[float, int, str, Frame]] = []
         while True:
             for node, loop in self.loops.items():
-                for output in loop.take():
+                for output in loop.take_outputs():
                     if isinstance(output, Report):
                         self.reports.append((node, output))
                     if isinstance(output, Send):
@@ -171,7 +171,7 @@ def test_acknowledgement_in_a_heartbeat_does_not_count_for_a_newer_incarnation()
     frame = [frame for _, node, frame in exchange.sent if node == 1 and frame.envelope.to_session == 2][-1]
     loop.lease.revoke("test", exchange.now)
     loop.on_all_terminated("2.a", exchange.now)
-    loop.order(replace(loop.lease.order, serial=2, incarnation="2.b"), exchange.now)
+    loop.on_order(replace(loop.lease.order, serial=2, incarnation="2.b"), exchange.now)
     assert frame.acknowledges
     again = frame._replace(envelope=frame.envelope._replace(counter=10**6))
     loop.receive("a", again, exchange.now + 0.001)
@@ -184,8 +184,8 @@ def resting(*nodes: int) -> Exchange:
     exchange = Exchange(PROFILES["default"])
     for node in nodes:
         loop = exchange.loops[node]
-        loop.learn({**loop.peers, **dict.fromkeys(range(4, 22), ())}, exchange.now)
-        loop.order(replace(loop.lease.order, watched=(PEERS[1],), may_rest=loop.lease.order.members), exchange.now)
+        loop.set_peers({**loop.peers, **dict.fromkeys(range(4, 22), ())}, exchange.now)
+        loop.on_order(replace(loop.lease.order, watched=(PEERS[1],), may_rest=loop.lease.order.members), exchange.now)
     exchange.run(10)
     return exchange
 
@@ -236,7 +236,7 @@ def test_new_coordinator_hears_a_resting_peer_at_once_although_the_peer_has_no_n
     loop = exchange.loops[2]
     assert 3 in loop.resting
 
-    loop.order(replace(loop.lease.order, epoch=2, coordinator=2, watched=(PEERS[3],)), exchange.now)
+    loop.on_order(replace(loop.lease.order, epoch=2, coordinator=2, watched=(PEERS[3],)), exchange.now)
 
     for _ in range(8):
         exchange.run(1)
@@ -251,7 +251,7 @@ def test_next_program_of_a_sentinel_still_hears_its_resting_peer(node: int) -> N
     state = previous.state()
     assert state is not None
     following = SentinelLoop(node, exchange.timings, session=node, boot_id=str(node), ended="", now=now)
-    following.learn(previous.peers, now)
+    following.set_peers(previous.peers, now)
 
     following.resume(state, now)
 

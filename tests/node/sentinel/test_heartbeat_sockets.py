@@ -12,7 +12,7 @@ from real_nodes.real_processes import close_sockets, turn_until
 
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer
 from quorate.core.network.sessions import Envelope
-from quorate.node.sentinel.heartbeat_sockets import DATAGRAMS_PER_STEP, LOOPBACK_BYTES, HeartbeatSockets
+from quorate.node.sentinel.heartbeat_sockets import DATAGRAMS_PER_STEP, LOOPBACK_MTU, HeartbeatSockets
 from quorate.wire.heartbeat import FRAME_LIMIT_BYTES, Frame, seal, unseal
 from quorate.wire.probe_permit import RANDOM_BYTES, REPLY_BYTES, create_permit
 
@@ -36,7 +36,7 @@ class Node:
         self.sockets = HeartbeatSockets(
             node, key, port, selector, lambda network, frame: self.received.append((network, frame))
         )
-        self.sockets.learn(ADDRESSES)
+        self.sockets.set_addresses(ADDRESSES)
 
 
 @pytest.fixture
@@ -143,7 +143,9 @@ def test_missing_network_does_not_stop_heartbeats_over_another_network(
     selector: selectors.BaseSelector, port: int
 ) -> None:
     one, two = Node(1, port, selector), Node(2, port, selector)
-    one.sockets.learn({**ADDRESSES, 1: {**ADDRESSES[1], "c": "192.0.2.1"}})  # this machine does not have the address
+    one.sockets.set_addresses(
+        {**ADDRESSES, 1: {**ADDRESSES[1], "c": "192.0.2.1"}}
+    )  # this machine does not have the address
     one.sockets.send(2, "c", beat(1, 1))
     one.sockets.send(3, "a", beat(1, 2))
     one.sockets.send(2, "a", beat(1, 3))
@@ -158,7 +160,7 @@ def test_address_that_was_in_use_is_tried_again_when_the_peers_are_set_again(
         squatter.bind((ADDRESSES[2]["a"], port))
         two = Node(2, port, selector)
     one = Node(1, port, selector)
-    two.sockets.learn(ADDRESSES)
+    two.sockets.set_addresses(ADDRESSES)
     one.sockets.send(2, "a", beat(1, 1))
     turn_until(selector, lambda: bool(two.received))
 
@@ -193,7 +195,7 @@ def test_renamed_network_receives_heartbeats_of_nodes_that_know_the_old_name(
 ) -> None:
     one, two = Node(1, port, selector), Node(2, port, selector)
     renamed = {node: {"x": where["a"], "b": where["b"]} for node, where in ADDRESSES.items()}
-    two.sockets.learn(renamed)
+    two.sockets.set_addresses(renamed)
     one.sockets.send(2, "a", beat(1, 1))  # the sender does not know the new name yet
     turn_until(selector, lambda: bool(two.received))
     assert two.received == [("x", beat(1, 1))]
@@ -205,7 +207,7 @@ def test_removed_network_carries_no_heartbeats_and_the_other_network_does(
 ) -> None:
     one, two = Node(1, port, selector), Node(2, port, selector)
     for node in (one, two):
-        node.sockets.learn({number: {"b": where["b"]} for number, where in ADDRESSES.items()})
+        node.sockets.set_addresses({number: {"b": where["b"]} for number, where in ADDRESSES.items()})
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as squatter:
         squatter.bind((ADDRESSES[2]["a"], port))  # succeeds only if no other socket has this address
         squatter.setblocking(False)
@@ -220,7 +222,9 @@ def test_removed_network_carries_no_heartbeats_and_the_other_network_does(
 
 def test_node_ignores_its_own_heartbeats_if_they_come_back(selector: selectors.BaseSelector, port: int) -> None:
     one = Node(1, port, selector)
-    one.sockets.learn({1: ADDRESSES[1], 2: {"a": ADDRESSES[1]["a"]}})  # a bridge with the same address on all machines
+    one.sockets.set_addresses(
+        {1: ADDRESSES[1], 2: {"a": ADDRESSES[1]["a"]}}
+    )  # a bridge with the same address on all machines
     one.sockets.send(2, "a", beat(1, 1))
     for _ in range(10):
         for key, _ in selector.select(0.01):
@@ -232,8 +236,8 @@ def test_heartbeats_are_sent_and_received_over_ipv6(selector: selectors.BaseSele
     """A machine has only one IPv6 address on loopback, so two ports represent two machines."""
     here = {1: {"six": "::1"}, 2: {"six": "::1"}}
     one, two = Node(1, port, selector), Node(2, port + 1, selector)
-    one.sockets.learn(here)
-    two.sockets.learn(here)
+    one.sockets.set_addresses(here)
+    two.sockets.set_addresses(here)
     one.sockets._port, two.sockets._port = port + 1, port
 
     def met() -> bool:
@@ -251,9 +255,9 @@ def test_a_large_datagram_fills_the_largest_packet_of_its_network(selector: sele
         peer.bind((ADDRESSES[2]["a"], port))
         one.sockets.send(2, "a", beat(1, 1, large=True))
         assert len(peer.recv(1 << 16)) == FRAME_LIMIT_BYTES, "nothing is known of an address that no interface has"
-        one.sockets.learn({1: {"a": "127.0.0.1"}, 2: ADDRESSES[2]})
+        one.sockets.set_addresses({1: {"a": "127.0.0.1"}, 2: ADDRESSES[2]})
         one.sockets.send(2, "a", beat(1, 2, large=True))
-        assert len(peer.recv(1 << 16)) == LOOPBACK_BYTES - 28
+        assert len(peer.recv(1 << 16)) == LOOPBACK_MTU - 28
 
 
 def test_no_other_program_can_use_the_heartbeat_address_of_a_node(selector: selectors.BaseSelector, port: int) -> None:

@@ -42,10 +42,10 @@ class ServerUnderTest:
         return self.lease_held
 
     def _started(self, child: Child) -> None:
-        self.selector.register(child.handle, selectors.EVENT_READ, lambda: self._reap(child))
+        self.selector.register(child.pidfd, selectors.EVENT_READ, lambda: self._reap(child))
 
     def _reap(self, child: Child) -> None:
-        self.selector.unregister(child.handle)
+        self.selector.unregister(child.pidfd)
         self.children.reap(child.name, 0.0)
 
     def process(self) -> ProcessHandle:
@@ -137,7 +137,7 @@ def test_holding_is_on_disk_when_it_is_granted(server: ServerUnderTest) -> None:
 def test_changes_that_only_a_type_can_undo_prevent_the_proof_but_no_new_resource_host(server: ServerUnderTest) -> None:
     process, changes = server.process(), OtherHandle("r")
     server.ask(Register(1, "shared", "r", process), Register(2, "shared", "r", changes))
-    server.server.host_died("shared")
+    server.server.on_host_exit("shared")
     turn_until(server.selector, lambda: server.server.is_clear_of("shared"))
     assert list(server.server.handles.held) == [changes]
     server.server.terminate_all("1.a", server.children)
@@ -187,8 +187,8 @@ def test_end_of_all_holdings_is_confirmed_when_processes_and_hosts_are_gone(serv
     handles = [server.process() for _ in range(3)]
     for held in handles:
         server.server.handles.add(held, "shared")
-    server.children.keep(f"{HOST_PREFIX}shared", SLEEPS, 0.0)
-    server.children.keep("service", SLEEPS, 0.0)
+    server.children.keep_running(f"{HOST_PREFIX}shared", SLEEPS, 0.0)
+    server.children.keep_running("service", SLEEPS, 0.0)
     host, service = server.children.running().values()
     server.server.terminate_all("1.a", server.children)
     assert server.confirmed == []
@@ -203,8 +203,8 @@ def test_end_of_all_holdings_is_confirmed_when_processes_and_hosts_are_gone(serv
 def test_exit_status_of_a_resource_host_can_be_read_after_the_end_of_all_holdings(server: ServerUnderTest) -> None:
     """Otherwise the sentinel crashes, because it is the parent of the resource host and reads the exit status later."""
     name = f"{HOST_PREFIX}shared"
-    server.children.keep(name, SLEEPS, 0.0)
-    server.selector.unregister(server.children.table[name].handle)
+    server.children.keep_running(name, SLEEPS, 0.0)
+    server.selector.unregister(server.children.table[name].pidfd)
     server.server.terminate_all("1.a", server.children)
     turn_until(server.selector, lambda: bool(server.confirmed))
     server.children.stop(name)
@@ -244,7 +244,7 @@ def test_holding_of_a_dead_host_stays_on_the_list_until_it_has_ended(server: Ser
     mine, other = server.process(), server.process()
     server.server.handles.add(mine, "shared")
     server.server.handles.add(other, "own-1")
-    server.server.host_died("shared")
+    server.server.on_host_exit("shared")
     assert mine in server.server.handles.held or has_ended(mine.pid)
     turn_until(server.selector, lambda: mine not in server.server.handles.held)
     assert has_ended(mine.pid)
@@ -270,7 +270,7 @@ def test_new_host_must_wait_until_the_holdings_of_the_previous_host_have_ended(s
 def test_dead_host_leaves_no_file_descriptor_open(server: ServerUnderTest) -> None:
     before = open_files()
     server.server.handles.add(server.process(), "shared")
-    server.server.host_died("shared")
+    server.server.on_host_exit("shared")
     turn_until(server.selector, lambda: not server.server.handles.held)
     assert open_files() == before
 

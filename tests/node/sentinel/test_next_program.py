@@ -14,11 +14,11 @@ SENTINEL = """
 import os, selectors, sys
 from pathlib import Path
 from quorate.node.config.paths import FilePaths
-from quorate.node.sentinel.next_program import NextProgram
+from quorate.node.sentinel.next_program import Reexecutor
 from quorate.wire.sentinel_channel import ReplaceProgram
 
 os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(10))
-program = NextProgram(
+program = Reexecutor(
     FilePaths(Path(sys.argv[1])),
     {"lock_memory": False},
     selectors.DefaultSelector(),
@@ -27,7 +27,7 @@ program = NextProgram(
     lambda: os._exit(0),
 )
 program.wanted = ReplaceProgram(sys.argv[2], "request")
-program.execute_wanted()
+program.execute_pending()
 print("goes on with priority", os.sched_getparam(0).sched_priority)
 """
 

@@ -16,7 +16,7 @@ import pytest
 from real_nodes.one_node import Node
 
 from quorate.adapters.process.capabilities import DROPPED_FOR_ETCD, NEVER_NEEDED
-from quorate.node.config.paths import ROOT_ENVIRONMENT
+from quorate.node.config.paths import ROOT_VARIABLE
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd]
 
@@ -26,13 +26,13 @@ RUN_ONCE = """
 import sys
 from pathlib import Path
 from quorate.node.sentinel.processes import Children
-from quorate.node.sentinel.process_rights import ProcessRights
+from quorate.node.sentinel.process_rights import PrivilegeDropper
 from quorate.node.config.paths import FilePaths
 paths = FilePaths(Path(sys.argv[1]))
 for folder in (paths.hosts, paths.console, paths.pki, paths.store, paths.run / "temporary-member"):
     folder.mkdir(parents=True)
 (paths.pki / "node-ca.pem").write_text("authority")
-children = Children(paths.log, lambda _: None, lambda *_: None, lambda _: True, ProcessRights(paths))
+children = Children(paths.log, lambda _: None, lambda *_: None, lambda _: True, PrivilegeDropper(paths))
 children.keep(sys.argv[2], tuple(sys.argv[3:]), 0.0, essential=True)
 children.reap(sys.argv[2], 0.0)
 """
@@ -44,7 +44,7 @@ def node() -> Iterator[Node]:
     """Start one node, and wait until it is up."""
     directory = Path(tempfile.mkdtemp(prefix="q"))
     with pytest.MonkeyPatch.context() as environment:
-        environment.setenv(ROOT_ENVIRONMENT, str(directory))
+        environment.setenv(ROOT_VARIABLE, str(directory))
         made = Node(directory, address="127.88.72.1", prefix=LIKE_SYSTEMD)
         try:
             made.form()

@@ -17,7 +17,7 @@ from quorate.adapters.process.proc import state_of
 from quorate.node.sentinel.processes import (
     HANG_LIMIT_S,
     MAX_BACKOFF_S,
-    PAUSE_FIRST_S,
+    MIN_BACKOFF_S,
     START_DELAY_S,
     STEADY_S,
     Child,
@@ -39,14 +39,14 @@ class Family:
 
     def _started(self, child: Child) -> None:
         self.started.append(child.pid)
-        self.selector.register(child.handle, selectors.EVENT_READ, lambda: self._reap(child))
+        self.selector.register(child.pidfd, selectors.EVENT_READ, lambda: self._reap(child))
 
     def _reap(self, child: Child) -> None:
-        self.selector.unregister(child.handle)
+        self.selector.unregister(child.pidfd)
         self.children.reap(child.name, self.now)
 
     def keep(self, name: str, argv: tuple[str, ...]) -> None:
-        self.children.keep(name, argv, self.now)
+        self.children.keep_running(name, argv, self.now)
 
     def wait_ended(self, times: int) -> None:
         turn_until(self.selector, lambda: len(self.ended) == times)
@@ -102,7 +102,7 @@ def test_first_restart_is_immediate_and_each_later_restart_waits_longer(family: 
         family.children.start_due(family.now)
         assert family.children.running()
     assert pauses[0] == 0.0
-    assert pauses[1] == pytest.approx(PAUSE_FIRST_S * 2)
+    assert pauses[1] == pytest.approx(MIN_BACKOFF_S * 2)
     assert pauses[1:] == sorted(pauses[1:])
     assert pauses[-1] == pytest.approx(MAX_BACKOFF_S)
     family.wait_ended(12)
@@ -232,8 +232,8 @@ def test_child_process_that_may_not_start_yet_is_started_later(tmp_path: Path) -
     allowed: list[str] = []
     started: list[str] = []
     children = Children(tmp_path, lambda child: started.append(child.name), lambda *_: None, lambda n: n in allowed)
-    children.keep("host-shared", SLEEPS, 100.0)
-    children.keep("service", SLEEPS, 100.0)
+    children.keep_running("host-shared", SLEEPS, 100.0)
+    children.keep_running("service", SLEEPS, 100.0)
     assert children.deadline() == 100.0 + START_DELAY_S
     children.start_due(100.0 + START_DELAY_S)
     assert started == []

@@ -16,18 +16,18 @@ pytestmark = pytest.mark.root
 
 DIVIDE = """
 import sys
-from quorate.node.sentinel.processor_groups import NotDivided, divide_group, join_group
+from quorate.node.sentinel.processor_groups import CgroupsUnavailable, create_node_cgroups, join_cgroup
 try:
-    groups = divide_group()
-except NotDivided as why:
+    groups = create_node_cgroups()
+except CgroupsUnavailable as why:
     print("not divided:", why)
 else:
     for group in (groups.resources, groups.node):
         print(group.name, (group / "cpu.weight").read_text().strip() if groups.has_weights else "-", end=" ")
     print()
-    assert divide_group() == groups, "the next program of the sentinel finds the same groups"
+    assert create_node_cgroups() == groups, "the next program of the sentinel finds the same groups"
 if sys.argv[1:]:
-    join_group(groups.hosts)
+    join_cgroup(groups.hosts)
 print(next(line for line in open("/proc/self/cgroup") if line.startswith("0::")).strip())
 """
 

@@ -23,8 +23,8 @@ def alive(peer: Peer, now: float, serial: int) -> Frame:
 def listening(profile: str = "default") -> SentinelLoop:
     """Return the loop of a sentinel that watches one peer."""
     loop = SentinelLoop(1, effective_timings(profile), session=1, boot_id="b", ended="", now=0.0)
-    loop.learn({2: ("a",)}, 0.0)
-    loop.order(Order(serial=1, incarnation="1.x", up=True, epoch=1, coordinator=1, watched=(OTHER,)), 0.0)
+    loop.set_peers({2: ("a",)}, 0.0)
+    loop.on_order(Order(serial=1, incarnation="1.x", up=True, epoch=1, coordinator=1, watched=(OTHER,)), 0.0)
     return loop
 
 
@@ -50,10 +50,10 @@ def suspects(loop: SentinelLoop, *, beats_ms: int, begin_s: float, until_s: floa
 @pytest.mark.parametrize(("before", "after"), [((0, 0), (50, 3)), ((50, 3), (0, 0))])
 def test_peer_that_still_uses_the_old_timings_is_not_suspected(before: tuple[int, int], after: tuple[int, int]) -> None:
     loop = listening()
-    loop.retime(effective_timings("default", *before), 0.0)
+    loop.set_timings(effective_timings("default", *before), 0.0)
     old_ms = before[0] or 200
     assert suspects(loop, beats_ms=old_ms, begin_s=0.0, until_s=5.0) == []
-    loop.retime(effective_timings("default", *after), 5.0)
+    loop.set_timings(effective_timings("default", *after), 5.0)
     # The peer learns of the change a second later.
     assert suspects(loop, beats_ms=old_ms, begin_s=5.0, until_s=6.0) == []
     assert suspects(loop, beats_ms=after[0] or 200, begin_s=6.0, until_s=12.0) == []
@@ -63,7 +63,7 @@ def test_peer_that_still_uses_the_old_timings_is_not_suspected(before: tuple[int
 @pytest.mark.conformance("MB-01")
 def test_node_counts_as_silent_after_heartbeat_interval_times_threshold() -> None:
     loop = listening()
-    loop.retime(effective_timings("default", 100, 4), 0.0)
+    loop.set_timings(effective_timings("default", 100, 4), 0.0)
     assert suspects(loop, beats_ms=100, begin_s=0.0, until_s=TIMINGS_CHANGE_DELAY_S + 1.0) == []
     last_s = TIMINGS_CHANGE_DELAY_S + 0.9
     found = suspects(loop, beats_ms=10**9, begin_s=TIMINGS_CHANGE_DELAY_S + 1.0, until_s=TIMINGS_CHANGE_DELAY_S + 2.0)
@@ -79,7 +79,7 @@ def test_each_peer_gets_heartbeats_at_its_own_interval_without_gaps() -> None:
     now = 0.0
     while now < 4.4:
         loop.tick(now)
-        for output in loop.take():
+        for output in loop.take_outputs():
             if isinstance(output, Send) and not output.frame.large and output.network == "a":
                 sent[output.node].append((now, serial_of(output.frame)))
         now = max(now + 1e-6, loop.deadline())
@@ -104,7 +104,7 @@ def test_each_pair_of_nodes_has_its_own_suspicion_time() -> None:
         now=0.0,
     )
     order = Order(serial=1, incarnation="1.x", up=True, epoch=1, coordinator=1, watched=(near, far))
-    loop.order(order, 0.0)
+    loop.on_order(order, 0.0)
     for peer in (near, far):
         loop.receive("a", alive(peer, 0.0, 1), 0.0)
     found: dict[Peer, float] = {}
@@ -119,7 +119,7 @@ def test_each_pair_of_nodes_has_its_own_suspicion_time() -> None:
 def test_new_heartbeat_interval_of_a_peer_applies_after_all_nodes_know_it() -> None:
     loop = listening()
     paces = PeerTimings(DEFAULT.pace, {2: HeartbeatTiming(0.05, 0.2)})
-    loop.retime(DEFAULT, 0.0, paces)
+    loop.set_timings(DEFAULT, 0.0, paces)
     assert loop.paces.of(2) == HeartbeatTiming(0.05, 0.3)
     assert suspects(loop, beats_ms=100, begin_s=0.0, until_s=1.0) == []
     assert suspects(loop, beats_ms=50, begin_s=1.0, until_s=4.0) == []

@@ -18,7 +18,7 @@ from quorate.wire import sentinel_channel as channel
 def announced(node: SmallNode) -> channel.Peers:
     sent: list[channel.ToSentinel] = []
     node.context.connect(sent.append)
-    PeerEndpoints(node.context, lambda: True).announce()
+    PeerEndpoints(node.context, lambda: True).publish()
     (peers,) = sent
     assert isinstance(peers, channel.Peers)
     return peers

@@ -35,7 +35,7 @@ def last_voter(own_epoch: int, heard_epoch: int) -> GivenContext:
 
 def endpoints(context: GivenContext) -> list[str]:
     peers = PeerEndpoints(context, lambda: True)
-    peers.heard_changed()
+    peers.on_report()
     return peers.endpoints()
 
 

@@ -13,7 +13,7 @@ import pytest
 from quorate.core.group_run import BringOnline, ForceOffline, TakeOffline, UpdateSpec
 from quorate.model.base import replace
 from quorate.model.resources.workload import ResourceSpec
-from quorate.node.service.decisions.outputs import SHARED, host_of
+from quorate.node.service.decisions.outputs import SHARED_HOST, host_of
 from quorate.node.service.host_connection import HostConnection, RelatedNames, open_message
 from quorate.wire import host_channel as channel
 
@@ -30,21 +30,21 @@ def state(resource: str, word: str, detail: str = "") -> channel.State:
 
 
 def inventory(*states: channel.State) -> channel.InventoryReport:
-    return channel.InventoryReport(SHARED, 1, states, {})
+    return channel.InventoryReport(SHARED_HOST, 1, states, {})
 
 
 class Host:
     """A resource host, with the commands that it received, and what the service learned from its reports."""
 
     def __init__(self, directory: Path) -> None:
-        self.path = directory / f"{SHARED}.sock"
+        self.path = directory / f"{SHARED_HOST}.sock"
         self.heard: list[channel.Command] = []
         self.seen: list[tuple[str, str, str]] = []
         self.lost: list[str] = []
         self.inventories: list[tuple[str, frozenset[str]]] = []
         self.logged: list[tuple[str, str, str]] = []
         self.connection = HostConnection(
-            SHARED,
+            SHARED_HOST,
             directory,
             lambda *what: self._happened(self.seen.append, what[:3]),
             lambda host: self._happened(self.lost.append, host),
@@ -118,7 +118,7 @@ async def connected(
 
 @pytest.mark.conformance("RM-04")
 def test_resource_with_a_separate_monitor_shares_its_host_with_no_other() -> None:
-    assert host_of(WEB) == host_of(OTHER) == SHARED
+    assert host_of(WEB) == host_of(OTHER) == SHARED_HOST
     assert host_of(replace(WEB, separate_monitor=True)) == "own-3f6e1c2a"
     assert host_of(replace(OTHER, separate_monitor=True)) == "own-77aa00bb"
 
@@ -236,7 +236,7 @@ async def test_lost_host_is_reported_and_connected_again(tmp_path: Path) -> None
         host.connection.send(BringOnline(WEB, 1))
         await host.until(lambda: len(host.seen) == 2 and len(host.heard) == 2)
         await host.hang_up()
-        await host.until(lambda: SHARED in host.lost)
+        await host.until(lambda: SHARED_HOST in host.lost)
         await host.until(lambda: host.writer is not None)
         host.heard.clear()
         host.say(inventory())
@@ -285,7 +285,7 @@ async def test_refused_open_ends_the_online_attempt_and_the_next_attempt_opens_a
 async def test_every_new_inventory_of_a_host_reaches_the_service(tmp_path: Path) -> None:
     async with connected(tmp_path) as host:
         host.say(inventory(state(WEB.id, "online")), inventory(state(OTHER.id, "online")))
-        await host.until(lambda: (SHARED, frozenset({OTHER.id})) in host.inventories)
+        await host.until(lambda: (SHARED_HOST, frozenset({OTHER.id})) in host.inventories)
 
 
 @pytest.mark.parametrize(

@@ -36,7 +36,7 @@ from quorate.model.resources.workload import (
 )
 from quorate.node.service.decision_log import DecisionLog
 from quorate.node.service.decisions.loop import DaemonDecisions
-from quorate.node.service.decisions.outputs import SHARED, HostCommand, NeedHost, ReplicaOrder, StoreRequest
+from quorate.node.service.decisions.outputs import SHARED_HOST, HostCommand, NeedHost, ReplicaOrder, StoreRequest
 from quorate.node.service.hosts import HostConnections
 from quorate.node.service.run_loop import RunLoop
 from quorate.wire import host_channel as channel
@@ -58,7 +58,7 @@ class Node:
         self.loop = DaemonDecisions(
             Membership(2, FAST, boot_id="b", new_incarnation=lambda: "2.b", now=0.0), wall_s=lambda: 0.0, now=0.0
         )
-        self.loop.report(
+        self.loop.on_report(
             dataclasses.replace(REPORT, order=Order(serial=1, incarnation="2.a", up=True, epoch=1, coordinator=1))
         )
         self.now = 1.0
@@ -93,11 +93,11 @@ class Node:
         self.loop.step(self.now)
         if self.loop.hosts_ready:
             self.adopted.set()
-        for output in self.loop.take():
+        for output in self.loop.take_outputs():
             match output:
                 case HostCommand(command=command):
                     self.commands.append(command)
-                    self.fleet.command(command)
+                    self.fleet.send_command(command)
                 case StoreRequest(request=CommitRequest(purpose=purposes.ReportGroups(), writes=writes)):
                     self.statuses += [decode(w.value, GroupStatus, w.key) for w in writes if isinstance(w, Put)]
                 case StoreRequest(request=CommitRequest(purpose=purposes.Join(), writes=writes)):
@@ -128,13 +128,13 @@ class Node:
             said = GroupStatus(group="g", incarnation="2.a", number=4, resources=resources, intent=99)
             written[keys.status_group(2, "g")] = said
         items = [KeyValue(key, encode(value), 10 + n, 10 + n) for n, (key, value) in enumerate(written.items())]
-        self.loop.read_all(Position(1, 30), items)
+        self.loop.on_full_read(Position(1, 30), items)
         self.fleet.start(self.group)
         self.step()
 
     async def accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         states = tuple(channel.State(r, 4, channel.ReportedState(word), "", 1.0) for r, word in self.running.items())
-        writer.write(channel.encode(channel.InventoryReport(SHARED, 1, states, {})))
+        writer.write(channel.encode(channel.InventoryReport(SHARED_HOST, 1, states, {})))
         self.connected.set()
         self.writer = writer
         decoder = channel.command_decoder()
@@ -173,7 +173,7 @@ class Node:
 @asynccontextmanager
 async def restarted(directory: Path, running: Mapping[str, str], assignment: Assignment = RUNS) -> AsyncIterator[Node]:
     node = Node(directory, running, assignment)
-    async with await asyncio.start_unix_server(node.accept, directory / f"{SHARED}.sock"):
+    async with await asyncio.start_unix_server(node.accept, directory / f"{SHARED_HOST}.sock"):
         try:
             async with asyncio.TaskGroup() as tasks:
                 node.group = tasks
@@ -275,14 +275,14 @@ async def test_hosts_learn_of_changed_and_deleted_resources_and_renamed_groups(t
             written = [
                 WatchEvent(key, encode(value) if value is not None else None, revision) for key, value in changes
             ]
-            node.loop.watched(Position(1, revision), written)
-            node.fleet.notices.changed(key for key, _ in changes)
+            node.loop.on_watch(Position(1, revision), written)
+            node.fleet.notifier.on_change(key for key, _ in changes)
             async with asyncio.timeout(60), node.news:
                 await node.news.wait_for(lambda: len(node.heard) > before)
             return [told for told in node.heard[before:] if isinstance(told, channel.Open | channel.Close)]
 
         node.read_store()
-        node.fleet.notices.changed(None)
+        node.fleet.notifier.on_change(None)
         await node.until_adopted()
         await until(lambda: len([told for told in node.heard if isinstance(told, channel.Open | channel.Close)]) == 3)
         opened = {told.resource_id: told for told in node.heard if isinstance(told, channel.Open)}
@@ -315,11 +315,11 @@ async def test_other_nodes_delete_a_resource_only_if_it_requires_all_nodes(
             ),
             WatchEvent(f"{keys.SPEC_RESOURCE}all", encode(everywhere), 40),
         ]
-        node.loop.watched(Position(1, 40), made)
-        node.fleet.notices.changed(None)
+        node.loop.on_watch(Position(1, 40), made)
+        node.fleet.notifier.on_change(None)
         await node.until_adopted()
-        node.loop.watched(Position(1, 41), [WatchEvent(change.key, None, 41) for change in made])
-        node.fleet.notices.changed(change.key for change in made)
+        node.loop.on_watch(Position(1, 41), [WatchEvent(change.key, None, 41) for change in made])
+        node.fleet.notifier.on_change(change.key for change in made)
         await until(lambda: len([told for told in node.heard if isinstance(told, channel.Close)]) == 2)
         assert [(told.resource_id, told.deleted) for told in node.heard if isinstance(told, channel.Close)] == [
             ("other", False),
@@ -339,7 +339,7 @@ async def test_separate_host_is_ended_when_its_resource_no_longer_needs_it(tmp_p
         await node.adopt()
         async with await asyncio.start_unix_server(node.accept_own, tmp_path / "own-server.sock"):
             node.own = {"server": "online"}
-            node.fleet.running({"host-own-server": 7})
+            node.fleet.on_processes({"host-own-server": 7})
             await until(lambda: node.loop.runs["g"].resources["server"].state == "online")
             assert not node.told_to_end, "something runs in it"
             assert all(told.resources["server"].state != "failed" for told in node.statuses)
@@ -357,8 +357,8 @@ async def test_running_resource_gets_a_host_of_its_own_when_it_comes_online_the_
         last.callback((await asyncio.start_unix_server(node.accept_own, tmp_path / "own-server.sock")).close)
 
         def write(revision: int, key: str, value: Value) -> None:
-            node.loop.watched(Position(1, revision), [WatchEvent(key, encode(value), revision)])
-            node.fleet.notices.changed([key])
+            node.loop.on_watch(Position(1, revision), [WatchEvent(key, encode(value), revision)])
+            node.fleet.notifier.on_change([key])
             node.step()
 
         await node.adopt()
@@ -381,7 +381,7 @@ async def test_running_resource_gets_a_host_of_its_own_when_it_comes_online_the_
 async def test_group_is_not_reported_as_stopped_before_a_separate_host_has_reported(tmp_path: Path) -> None:
     """The resource had a separate host before, and now belongs to the shared host. The old host may still run it."""
     async with restarted(tmp_path, {"address": "online"}, STOPS) as node:
-        node.fleet.running({"host-own-server": 7})
+        node.fleet.on_processes({"host-own-server": 7})
         await node.adopt()
         assert not any(told.stopped for told in node.statuses)
         assert node.commands == [], "the address waits for its dependent"
@@ -448,13 +448,13 @@ async def test_delayed_start_is_sent_only_while_lease_and_assignment_are_valid(t
             loop.view.apply(Position(1, 90), [WatchEvent(f"{keys.ASSIGNMENT}g", encode(other), 90 + other.number)])
             assert not loop.is_command_valid(command, 1.0)
         run_loop = RunLoop(GivenContext(loop.view, node=2), loop, DecisionLog(loop.view))
-        run_loop.command_not_sent(command.spec, "no such file")
+        run_loop.on_command_not_sent(command.spec, "no such file")
         waits = loop.runs["g"].resources["server"]
         assert (waits.state, waits.requested_state, waits.detail) == ("failed", "", "no such file")
-        loop.command_not_sent(command.spec, "")
+        loop.on_command_not_sent(command.spec, "")
         assert waits.state == "failed", "nothing waits any more"
         waits.requested_state, waits.known = "online", False
-        loop.command_not_sent(command.spec, "")
+        loop.on_command_not_sent(command.spec, "")
         assert not waits.known, "the next inventory tells"
 
 
@@ -471,14 +471,14 @@ async def test_standby_in_a_host_of_version_1_0_gets_no_second_instance(tmp_path
             properties={"port": 7789, "disk_timeout_ms": 5000},
         )
         node.own = BOTH | {"d": "offline"}
-        node.fleet.running({"host-own-former-1": 7})
+        node.fleet.on_processes({"host-own-former-1": 7})
         node.read_store()
-        node.loop.watched(Position(1, 40), [WatchEvent(f"{keys.SPEC_RESOURCE}d", encode(disk), 40)])
+        node.loop.on_watch(Position(1, 40), [WatchEvent(f"{keys.SPEC_RESOURCE}d", encode(disk), 40)])
         await node.until_adopted()
         for step in (Open(), Seal(number=1)):
-            node.fleet.tell_replica(ReplicaOrder(disk, step))
+            node.fleet.send_replica_order(ReplicaOrder(disk, step))
         node.fleet.prepare((disk,))
-        node.fleet.command(BringOnline(disk, 9))
+        node.fleet.send_command(BringOnline(disk, 9))
         await until(lambda: channel.Online("d", 9) in (*node.heard, *node.own_heard))
         assert node.heard == []
         (opened,) = (one for one in node.own_heard if isinstance(one, channel.Open) and one.resource_id == "d")
@@ -486,7 +486,7 @@ async def test_standby_in_a_host_of_version_1_0_gets_no_second_instance(tmp_path
         assert node.own_writer is not None
         node.own_writer.write(channel.encode(channel.State("d", 9, channel.ReportedState("online"), "", 1.0)))
         node.own_writer.write(channel.encode(channel.State("d", 9, channel.ReportedState("offline"), "", 1.0)))
-        node.loop.replica_state("d", ReplicaState(number=1))
+        node.loop.on_replica_state("d", ReplicaState(number=1))
         node.own = {}
         node.own_writer.close()  # the host has crashed
         await until(lambda: bool(node.told_to_end))

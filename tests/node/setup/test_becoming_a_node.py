@@ -34,7 +34,7 @@ from quorate.node.config.settings import Settings, load
 from quorate.node.setup import install as installer
 from quorate.node.setup.create import SetupOptions as NewCluster
 from quorate.node.setup.create import create_cluster, is_virtual_machine
-from quorate.node.setup.join import Enrol, SetupOptions, join_cluster
+from quorate.node.setup.join import Enroll, JoinOptions, join_cluster
 from quorate.node.setup.join_witness import join_as_witness
 from quorate.node.setup.progress import SetupProgress
 from quorate.schema.tokens import TokenRequest
@@ -154,7 +154,7 @@ def test_interrupted_cluster_create_leaves_no_files_and_can_be_repeated(
         case "stage":
             monkeypatch.setattr(installer, "write_files", interrupt)
         case "settings":
-            monkeypatch.setattr(installer, "settings_text", interrupt)
+            monkeypatch.setattr(installer, "render_settings", interrupt)
         case "flush":
             monkeypatch.setattr(installer, "fsync_directory", interrupt)
         case _:
@@ -222,9 +222,9 @@ def test_damaged_token_is_refused_without_asking_the_cluster(tmp_path: Path, dam
 # ---------------------------------------------------------------- join
 
 
-def joining(word: str, **fields: object) -> SetupOptions:
+def joining(word: str, **fields: object) -> JoinOptions:
     given = {"node_name": "node4", "networks": NETWORKS, "version": "1", **fields}
-    return SetupOptions(token=word, **given)  # type: ignore[arg-type]
+    return JoinOptions(token=word, **given)  # type: ignore[arg-type]
 
 
 def never(token: JoinToken, request: EnrolmentRequest) -> EnrolmentResponse:
@@ -251,11 +251,11 @@ class RunningNode:
         ports = self.server.ports
         return encode_token(JoinToken((("127.0.0.1", ports[0]),), token.fingerprint, token.secret, token.expires_s))
 
-    async def join(self, options: SetupOptions, asking: Enrol = enroll, machine: str = "machine") -> EnrolmentResponse:
+    async def join(self, options: JoinOptions, asking: Enroll = enroll, machine: str = "machine") -> EnrolmentResponse:
         file_paths = FilePaths(self.root / machine)
         return await asyncio.get_running_loop().run_in_executor(None, join_cluster, file_paths, options, asking)
 
-    async def refused(self, options: SetupOptions, machine: str = "machine") -> dict[str, str]:
+    async def refused(self, options: JoinOptions, machine: str = "machine") -> dict[str, str]:
         before = self.world.engine.engine.revision
         with pytest.raises(Refused) as caught:
             await self.join(options, machine=machine)

@@ -46,7 +46,7 @@ async def first_log_line(node: SmallNode, capsys: pytest.CaptureFixture[str]) ->
 
 
 async def test_first_start_writes_the_first_content_into_an_empty_database(node: SmallNode) -> None:
-    await Watcher(node.context, node.decisions, ()).write_first_content()
+    await Watcher(node.context, node.decisions, ()).initialize_store()
     assert await schema(node) is not None
 
 
@@ -55,7 +55,7 @@ async def test_first_start_writes_the_core_group_of_a_cluster_that_was_created_w
     cluster = replace(cluster, networks={"a": "192.0.2.0/24"})
     records = core_group_records(cluster, spec, "192.0.2.10")
     node.context.saved_cluster = replace(node.context.saved_cluster, core_group=records)
-    await Watcher(node.context, node.decisions, ()).write_first_content()
+    await Watcher(node.context, node.decisions, ()).initialize_store()
     written = await node.context.store.read(keys=list(records))
     assert {item.key: item.value for item in written.items} == records
     assert keys.INTENT_GROUP + CORE_GROUP in records
@@ -66,7 +66,7 @@ async def test_first_content_has_the_networks_that_were_named_at_creation(node: 
     replica = node.context.saved_cluster
     cluster = replace(replica.cluster, networks={"a": "192.0.2.0/24"}, client_networks={"front": "198.51.100.0/24"})
     node.context.saved_cluster = replace(replica, cluster=cluster)
-    await Watcher(node.context, node.decisions, ()).write_first_content()
+    await Watcher(node.context, node.decisions, ()).initialize_store()
     written = await node.context.store.read(prefixes=keys.CACHED)
     view = ClusterView().copy_with_writes([(item.key, item.value) for item in written.items])
     assert [(one.name, one.role) for one in view_networks(view)] == [("a", "both"), ("front", "client")]

@@ -70,9 +70,9 @@ async def test_problem_is_recorded_sent_and_its_result_recorded(tmp_path: Path) 
         task = AlertTask(context, world.alert_sender, world.secret_keys, read, world.entropy)
         clock = world.wall_time_s()
         context.wall_time_s = lambda: clock  # type: ignore[method-assign]
-        assert not await task.look(0.0)
+        assert not await task.update_alerts(0.0)
         clock += HOLD_S["error"]
-        assert await task.look(60.0)
+        assert await task.update_alerts(60.0)
         await world.caught_up()
         world.alert_sender.problem = "no answer"
         await send_due(task, world)
@@ -142,9 +142,9 @@ async def test_one_slow_search_does_not_delay_the_next_alert_for_minutes(tmp_pat
         context = GivenContext(world.view, world.store)
         context.clock = world.wall_time_s
         task = AlertTask(context, world.alert_sender, world.secret_keys, read, world.entropy)
-        assert not await task.look(0.0)
+        assert not await task.update_alerts(0.0)
         world.now_s += 30
-        assert await task.look(30.0)
+        assert await task.update_alerts(30.0)
 
 
 async def no_problems() -> list[Problem]:

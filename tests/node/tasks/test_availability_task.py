@@ -33,10 +33,10 @@ class Follower:
         self.context = GivenContext(world.view, world.store)
         self.context.is_coordinator, self.context.clock = leads, world.wall_time_s
         self.world, self.task = world, AvailabilityTask(self.context)
-        self.task.changed(None)
+        self.task.on_change(None)
 
     def see(self) -> None:
-        self.task.changed(None)
+        self.task.on_change(None)
 
     async def write(self) -> None:
         await self.task.write()

@@ -188,7 +188,7 @@ async def test_secret_checkpoint_is_restored_only_with_the_keys_of_its_cluster(
     kept = await read_stored_checkpoint(world.store, here.spec.id, here.spec.checkpoints[0].id)
     (tmp_path / "other.key").write_bytes(sealing.new_key())
     with pytest.raises(CheckpointUnusable, match="encrypted in another cluster"):
-        CheckpointCipher(tmp_path / "other.key").open(kept, here.spec.id, here.spec.checkpoints[0])
+        CheckpointCipher(tmp_path / "other.key").decrypt(kept, here.spec.id, here.spec.checkpoints[0])
     revision = world.engine.engine.revision
     again = await owner(world, path)
     again.online = [again.spec]
@@ -197,7 +197,9 @@ async def test_secret_checkpoint_is_restored_only_with_the_keys_of_its_cluster(
     secret_keys = FilePaths(tmp_path / "root").secret_keys
     with secret_keys.open("ab") as keys_of_all_nodes:
         keys_of_all_nodes.write(sealing.new_key())
-    assert CheckpointCipher(secret_keys).open(kept, here.spec.id, here.spec.checkpoints[0]), "sealed with a former key"
+    assert CheckpointCipher(secret_keys).decrypt(kept, here.spec.id, here.spec.checkpoints[0]), (
+        "sealed with a former key"
+    )
     path.unlink()
     await again.bring_online(1)
     assert again.given[-1][1] == "hush hush hush"

@@ -21,7 +21,7 @@ from quorate.node.tasks.checks import CheckTask
 
 
 async def problem_of(*targets: str, timeout_ms: int = 20_000, user: str = getpass.getuser()) -> str:
-    return await CheckTargets(CheckSpec(name="c", targets=targets, user=user, timeout_ms=timeout_ms)).try_once()
+    return await CheckTargets(CheckSpec(name="c", targets=targets, user=user, timeout_ms=timeout_ms)).probe()
 
 
 @pytest.mark.parametrize(
@@ -138,7 +138,7 @@ async def test_task_reports_results_tries_at_once_if_asked_and_forgets_deleted_c
         async def until(state: str | None, revision: int = 0) -> None:
             async with asyncio.timeout(30.0):
                 while True:
-                    task.changed(None)
+                    task.on_change(None)
                     own = known.record if (known := view.check_reports.get("c", {}).get(1)) is not None else None
                     if own.state == state and own.tried_at_revision >= revision if own else state is None:
                         return

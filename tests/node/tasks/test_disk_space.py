@@ -79,7 +79,7 @@ async def test_disk_that_hangs_gets_one_question_and_hides_no_other_disk(disk: P
     (disk / "filler").write_bytes(bytes(95 * PERCENT_BYTES))
     task = DiskSpaceTask(GivenContext(), InstalledTypes)
     try:
-        found = [await task._look((one,), "db", ENOUGH_DATA_BYTES) for one in (Hanging("/a"), Hanging("/a"), disk)]
+        found = [await task._check((one,), "db", ENOUGH_DATA_BYTES) for one in (Hanging("/a"), Hanging("/a"), disk)]
     finally:
         answers.set()
     assert found == [[], [], [FullDisk(folder=str(disk), percent=95, resource="db")]]

@@ -36,14 +36,14 @@ class Follower:
         context.is_coordinator, context.clock = leads, world.wall_time_s
         self.measurements = context.measurements
         self.task = IncidentTask(context, lambda: self.now_s)
-        self.task.changed(None)
+        self.task.on_change(None)
 
     async def write(self) -> None:
         """Let the task write what has ended."""
-        self.task.changed(())
+        self.task.on_change(())
         await self.task.write()
         await self.world.caught_up()
-        self.task.changed([keys.PLANNED_MOVES])
+        self.task.on_change([keys.PLANNED_MOVES])
 
 
 @pytest.fixture
@@ -64,7 +64,7 @@ async def move_web(world: NodeInMemory, *followers: Follower) -> int:
     def see(now_s: float, key: str) -> None:
         for follower in followers:
             follower.now_s = now_s
-            follower.task.changed([key])
+            follower.task.on_change([key])
 
     await run(world, lambda v, o: move_group(v, "web", MoveRequest(to="node2"), o), reason="new disk")
     asked = world.view.intents[group].revision
@@ -104,12 +104,12 @@ async def test_failovers_are_counted_by_the_node_that_records_their_incident(wor
     lost = MemberRecord(node=1, state="down", incarnation="1.a", proof="lease_over")
     await world.put((keys.member(1), lost))
     for follower in (coordinator, other):
-        follower.task.changed([keys.member(1)])
+        follower.task.on_change([keys.member(1)])
     await world.assign("web", 2, 2, cause="node_lost")
     await world.report_desired_states("web")
     for follower in (coordinator, other):
         follower.now_s += 2.0
-        follower.task.changed([keys.ASSIGNMENT + world.group_id("web"), keys.status_group(2, world.group_id("web"))])
+        follower.task.on_change([keys.ASSIGNMENT + world.group_id("web"), keys.status_group(2, world.group_id("web"))])
         await follower.write()
     assert coordinator.measurements.failovers == {"node_lost": 1, "resource_failed": 0, "suspension": 0}
     assert coordinator.measurements.phases["start"].total_s + coordinator.measurements.phases["decide"].total_s == 2.0

@@ -194,13 +194,13 @@ async def test_coordinator_knows_that_it_cannot_record_an_alert(node: Node) -> N
     context = GivenContext(world.view, world.store)
     context.clock, world.engine.alarm = world.wall_time_s, "NOSPACE"
     task = AlertTask(context, world.alert_sender, world.secret_keys, read, world.entropy)
-    await task.look(0.0)
+    await task.update_alerts(0.0)
     world.now_s += 100
     with pytest.raises(StoreAlarm):
-        await task.look(100.0)
+        await task.update_alerts(100.0)
     assert task.cannot_record
     world.engine.alarm = None
-    assert await task.look(129.0)
+    assert await task.update_alerts(129.0)
     assert not task.cannot_record
 
 

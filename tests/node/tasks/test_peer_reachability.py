@@ -29,23 +29,23 @@ async def test_node_with_heartbeats_but_an_unreachable_database_is_reported(tmp_
         context.heard_nodes, context.urls = heard, dict.fromkeys((1, 2, 3), NOBODY)
         watch = PeerReachabilityTask(context)
         for _ in range(CHECK_MEMBERS_EVERY * (MAX_MISSES - 1)):
-            await watch.look()
+            await watch.check()
         assert not watch.problems(), "once is no news"
         for _ in range(CHECK_MEMBERS_EVERY):
-            await watch.look()
+            await watch.check()
         (told,) = watch.problems()  # node3 sends no heartbeats, so it may have ended
         assert (told.code, told.where) == ("store_member_unreached", "node.node2")
         assert "7402 and 7403" in told.remedy
         async with http2_server(lambda stream: refusal(stream, 14, "etcdserver: no leader")) as url:
             context.urls = dict.fromkeys((1, 2, 3), url)
             for _ in range(CHECK_MEMBERS_EVERY):
-                await watch.look()
+                await watch.check()
         assert not watch.problems(), "the port is open now"
         context.urls = dict.fromkeys((1, 2, 3), NOBODY)
         for _ in range(CHECK_MEMBERS_EVERY * MAX_MISSES):
-            await watch.look()
+            await watch.check()
         assert watch.problems()
         await world.put((keys.status(2, "store"), MemberStatus(node=2, incarnation="2.a", fails=True)))
         for _ in range(CHECK_MEMBERS_EVERY):
-            await watch.look()
+            await watch.check()
         assert not watch.problems(), "node2 says itself why its database does not serve"

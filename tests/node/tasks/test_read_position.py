@@ -27,7 +27,7 @@ READ = ReadPosition(generation=1, revision=100, formed=40)
 def test_database_that_lacks_changes_that_a_node_has_read_is_detected(
     generation: int, revision: int, formed: int, goes_on: bool
 ) -> None:
-    assert READ.goes_on(generation, revision, formed) is goes_on
+    assert READ.is_contained_in(generation, revision, formed) is goes_on
 
 
 async def test_new_service_compares_the_saved_read_position_with_the_database(

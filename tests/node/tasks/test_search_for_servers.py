@@ -22,7 +22,7 @@ from quorate.model import keys
 from quorate.model.maintenance import Maintenance
 from quorate.model.nodes import ClusterSpec
 from quorate.model.resources.replication import Adoption, ReplicationRecord
-from quorate.node.tasks.unmanaged_servers import GRACE_S, JOIN_TIMEOUT_S, SHOWN_S, UnmanagedServerTask
+from quorate.node.tasks.unmanaged_servers import GRACE_S, JOIN_TIMEOUT_S, REPORT_STOPPED_S, UnmanagedServerTask
 from quorate.resources.server_processes import REDIS_IDENTITY
 
 
@@ -69,7 +69,7 @@ async def test_server_that_ignores_the_request_is_killed_and_shown_for_a_time(no
         assert lives(server.pid)
         assert await node.search(GRACE_S, GRACE_S) == ["unmanaged_server_stopped"]
         assert not lives(server.pid)
-    assert await node.search(GRACE_S + SHOWN_S) == []
+    assert await node.search(GRACE_S + REPORT_STOPPED_S) == []
 
 
 @pytest.mark.parametrize("why", ["maintenance", "stopped", "new", "adoption", "other database"])

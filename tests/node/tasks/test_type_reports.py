@@ -38,7 +38,7 @@ async def test_node_reports_the_version_of_a_used_type_or_why_it_cannot_use_it(
         task = TypeReportTask(GivenContext(world.view, world.store), lambda: types)
 
         async def next_report(previous: TypesStatus) -> TypesStatus:
-            task.wake.repeat()
+            task.wake.trigger()
             async with asyncio.timeout(30.0):
                 while (known := world.view.types.get(1)) is None or known.record == previous:  # noqa: ASYNC110
                     await asyncio.sleep(0.01)

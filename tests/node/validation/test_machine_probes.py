@@ -9,7 +9,7 @@ import pytest
 
 from quorate.model.base import replace
 from quorate.node.validation.dialogue import HeardProbe
-from quorate.node.validation.probes import LARGE_PACKETS, SMALL_PACKETS, Listener, send_probes
+from quorate.node.validation.probes import LARGE_PACKETS, SMALL_PACKETS, ProbeListener, send_probes
 from quorate.schema.probes import ProbePlan, Target
 
 HERE, THERE = "127.77.0.1", "127.77.0.2"
@@ -34,7 +34,7 @@ def test_packets_are_counted_in_each_direction_and_closed_ports_are_found() -> N
     open_ports = (targets[0], replace(targets[1], tcp_ports=(tcp_port,)))
 
     async def measure() -> None:
-        listener = Listener(replace(sender, own=1, machines=open_ports))
+        listener = ProbeListener(replace(sender, own=1, machines=open_ports))
         await listener.start()
         try:
             stranger, probes = await asyncio.gather(

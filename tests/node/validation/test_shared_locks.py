@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from quorate.node.validation.shared_locks import SharedLocks
+from quorate.node.validation.shared_locks import LockTest
 
 
 def test_second_machine_is_refused_until_the_first_one_ends(tmp_path: Path) -> None:
     (tmp_path / "other").mkdir()
     paths, elsewhere = [str(tmp_path), "/dev/null"], str(tmp_path / "other")
-    first, second = SharedLocks(paths, "secret"), SharedLocks([*paths, elsewhere], "secret")
+    first, second = LockTest(paths, "secret"), LockTest([*paths, elsewhere], "secret")
     first.hold()
     assert second.attempt() == {str(tmp_path): "refused", elsewhere: "other_folder"}
     second.close()

@@ -78,7 +78,7 @@ async def connections(directory: WitnessDirectory, count: int) -> AsyncIterator[
         async with asyncio.timeout(TIMEOUT_S):
             while len(readers) < count:
                 try:
-                    reader, writer = await asyncio.open_connection(HERE, directory.record().peer_port)
+                    reader, writer = await asyncio.open_connection(HERE, directory.read_record().peer_port)
                 except ConnectionRefusedError:
                     await asyncio.sleep(0.01)  # there is no event when the witness begins to listen
                     continue
@@ -121,7 +121,7 @@ async def test_connection_that_arrives_while_the_small_server_ends_is_closed(tmp
     directory = joined(tmp_path)
     with socket.socket() as client:
         async with WitnessedCluster(directory, "")._status_server("waiting"):
-            client.connect((HERE, directory.record().peer_port))
+            client.connect((HERE, directory.read_record().peer_port))
             for _ in range(rounds):
                 await asyncio.sleep(0)
     gc.collect()  # an open socket warns now, and a warning fails the test
@@ -139,7 +139,7 @@ async def test_a_damaged_record_costs_no_other_cluster_its_vote(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     damaged(tmp_path)
-    port = joined(tmp_path).record().peer_port
+    port = joined(tmp_path).read_record().peer_port
     running: dict[str, asyncio.Task[None]] = {}
     try:
         witness_host._update_tasks(FilePaths(tmp_path), "", running)
@@ -165,7 +165,7 @@ async def test_damaged_record_prevents_no_command(tmp_path: Path) -> None:
     with pytest.raises(Refused, match="beta"):
         find_directory(file_paths, "beta")
     assert join_witness._free_port(file_paths) == join_witness.FIRST_PORT
-    (problem,) = join_witness._port_problems(file_paths, good.record().peer_port)
+    (problem,) = join_witness._port_problems(file_paths, good.read_record().peer_port)
     assert problem.code == "witness_port_taken"
     (good.pki / key_names.NODE).write_bytes(b"")
     assert {state.state for state in (await witness_states(file_paths)).clusters} == {"damaged"}
@@ -188,7 +188,7 @@ async def test_running_witness_host_empties_the_log_of_its_member_if_it_is_too_l
 
 async def reported(root: Path, directory: WitnessDirectory) -> Problem | None:
     """Return the warning of a node about the certificate of this witness host, as soon as the host answers."""
-    witness = QuorumSpec(kind="witness", path=f"{HERE}:{directory.record().peer_port}")
+    witness = QuorumSpec(kind="witness", path=f"{HERE}:{directory.read_record().peer_port}")
     async with asyncio.timeout(TIMEOUT_S):
         while True:
             node = WitnessCheck(FilePaths(root))
@@ -206,7 +206,7 @@ async def test_witness_host_renews_its_certificate_and_a_node_warns_if_this_fail
         with monkeypatch.context() as constants:
             constants.setattr(pki, "NODE_DAYS", WARN_DAYS)
             directory = joined(tmp_path)
-        before, key = directory.record(), (directory.pki / key_names.NODE_KEY).read_bytes()
+        before, key = directory.read_record(), (directory.pki / key_names.NODE_KEY).read_bytes()
         async with connections(directory, 1):  # the witness host cannot reach any node
             problem = await reported(tmp_path, directory)
         assert problem is not None
@@ -243,8 +243,10 @@ async def test_member_of_a_witness_host_does_not_start_if_a_node_has_seen_newer_
         assert await age.may_start(newer, (running,), 0.0) == "start"
         assert await age.may_start(newer, (running, witnessed(2)), 0.0) == StartLater(), "node 2 may know more"
         assert await age.may_start(newer, (running, witnessed(2)), RESPONSE_TIMEOUT_S) == "start"
-        assert not await age.report(older, (running,), led=False), "the machine was set back while the member ran"
-        assert await age.report(older, (running,), led=True), "a majority may need it"
+        assert not await age.report(older, (running,), has_leader=False), (
+            "the machine was set back while the member ran"
+        )
+        assert await age.report(older, (running,), has_leader=True), "a majority may need it"
         await server.stop()
 
 
@@ -303,7 +305,7 @@ async def nodes_that_list(directory: WitnessDirectory, *lists: str | None) -> As
             else:
                 await running.enter_async_context(server)
             nodes.append(witnessed(number, peer_port=port))
-        directory.write_record(replace(directory.record(), nodes=tuple(nodes)))
+        directory.write_record(replace(directory.read_record(), nodes=tuple(nodes)))
         yield
 
 
@@ -316,7 +318,9 @@ async def refusal(root: Path, cluster: str, *, force: bool = False) -> tuple[str
 
 async def test_a_witness_that_is_stopped_stays_while_a_node_counts_its_vote(tmp_path: Path) -> None:
     directory = joined(tmp_path)
-    async with nodes_that_list(directory, "https://other:1", f"https://{HERE}:{directory.record().peer_port}", None):
+    async with nodes_that_list(
+        directory, "https://other:1", f"https://{HERE}:{directory.read_record().peer_port}", None
+    ):
         assert (await refusal(tmp_path, "alpha"))[0] == "witness_votes"
         assert (await refusal(tmp_path, "alpha", force=True))[0] == "witness_votes"
     assert directory.record_path.exists()
@@ -336,7 +340,7 @@ async def test_own_member_that_lists_itself_counts_only_if_too_few_nodes_answer(
     """A removed member can end before it learns of its removal. It runs for a moment after each of its restarts."""
     directory = joined(tmp_path)
     async with nodes_that_list(directory, "https://other:1", second, OWN):
-        record = directory.record()
+        record = directory.read_record()
         directory.write_record(replace(record, nodes=record.nodes[:2], peer_port=record.nodes[2].peer_port))
         if leaves:
             await leave_cluster(FilePaths(tmp_path), "alpha", force=False)

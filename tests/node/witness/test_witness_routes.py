@@ -52,7 +52,7 @@ def test_route_to_a_node_moves_unless_the_node_itself_answers(
         peers = PeerClient(tls_context(own.pki))
         async with server, contextlib.aclosing(peers):
             with contextlib.closing(WitnessRoutes(witness.own, peers)) as routes:
-                await routes.keep([node])
+                await routes.maintain([node])
 
     witness.inside(lambda: asyncio.run(test_route()))
     shown = subprocess.run(["ip", "-n", witness.name, "route"], check=True, capture_output=True, text=True).stdout

@@ -10,7 +10,7 @@ import os
 from pathlib import Path
 from typing import Final
 
-ROOT_ENVIRONMENT: Final = "QUORATE_ROOT"
+ROOT_VARIABLE: Final = "QUORATE_ROOT"
 
 
 class FilePaths:
@@ -19,11 +19,11 @@ class FilePaths:
     @staticmethod
     def from_environment() -> FilePaths:
         """Return the paths below `QUORATE_ROOT`, or below `/` if it is unset."""
-        return FilePaths(Path(os.environ.get(ROOT_ENVIRONMENT, "/")))
+        return FilePaths(Path(os.environ.get(ROOT_VARIABLE, "/")))
 
     def __init__(self, root: Path) -> None:
         self.root: Final = root
-        self.is_machine: Final = root == Path("/")
+        self.owns_machine: Final = root == Path("/")
         """True if the node has the machine to itself, and so may change system-wide settings."""
         self.settings: Final = root / "etc/quorate/node.toml"
         """node.toml, this machine's settings. `cluster create` and `node join` create it; the administrator may edit
@@ -56,13 +56,13 @@ class FilePaths:
         """The directory with the persistent state of this node's replicas of resources."""
         self.registered_types: Final = self.state / "types"
         """The directory with this node's copies of the registered resource types."""
-        self.start_notes: Final = self.state / "started"
+        self.start_markers: Final = self.state / "started"
         """The directory with a marker for each OCF resource that was started here and not yet stopped."""
         self.watched_servers: Final = self.state / "servers.json"
         """The servers that must not run outside the cluster, for a node that boots without a majority."""
         self.quorum_seen: Final = self.state / "quorum.json"
         """The last seen log position of the quorum resource's etcd member."""
-        self.light_note: Final = self.state / "light-witness.json"
+        self.light_state: Final = self.state / "light-witness.json"
         """This node's persistent state for its light witness."""
         self.seen_logs: Final = self.state / "seen-members.json"
         """The last known log positions of all nodes' etcd members."""
@@ -89,7 +89,7 @@ class FilePaths:
         """A copy of `local_alerts` that survives a reboot."""
         self.boot_id: Final = self.run / "boot_id"
         """A file whose content is unique to this boot. A reboot removes it."""
-        self.watchdog_note: Final = self.state / "watchdog-armed"
+        self.watchdog_marker: Final = self.state / "watchdog-armed"
         """A marker that exists while a watchdog is armed. It survives a reset, so the next start can report the
         reset."""
         self.sentinel_lock: Final = self.run / "sentinel.lock"

@@ -24,7 +24,7 @@ def archive_state(file_paths: FilePaths, suffix: str) -> Path:
     The systemd units of the cluster's resources stay blocked, because the cluster may still run them. The keys of
     replicas are removed here, because their resource hosts may have been killed.
     """
-    if file_paths.is_machine:
+    if file_paths.owns_machine:
         block_units()
     for directory in file_paths.replica_keys:
         shutil.rmtree(directory, ignore_errors=True)

@@ -167,7 +167,7 @@ def password_problem(settings: Settings, path: Path, node: str) -> Problem | Non
     return None
 
 
-def settings_text(chosen: Mapping[str, int | str | float | bool]) -> str:
+def render_settings(chosen: Mapping[str, int | str | float | bool]) -> str:
     """Render node.toml with the keys in `chosen` set, and all others commented out with their defaults."""
     lines = [
         "# Settings of this node only. The settings of the cluster are in the cluster database.",

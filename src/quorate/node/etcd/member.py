@@ -43,11 +43,11 @@ A learner needs about that long to catch up. etcd changes its membership only af
 for 5 s."""
 
 EAGER_CHECKS = 10
-SELDOM_EVERY = 30
+SLOW_CHECK_EVERY = 30
 """A node without a vote checks `EAGER_CHECKS` times after each relevant change, then only once in this many steps.
 Each check adds an entry to every member's Raft log."""
 
-ARCHIVED_KEPT = 3
+MAX_ARCHIVES = 3
 """How many data directories of removed members are kept. Each may be as large as the whole store."""
 
 MAX_MISSED = 4
@@ -109,7 +109,7 @@ def never_voted_file(data_dir: Path) -> Path:
 def archive_directory(data_dir: Path, never_voted: Path) -> str:
     """Archive a removed member's data directory, and return a log message that says what was done.
 
-    The last `ARCHIVED_KEPT` directories of voters are kept. A member that never voted has no unique data, so its
+    The last `MAX_ARCHIVES` directories of voters are kept. A member that never voted has no unique data, so its
     directory is deleted, together with the `never_voted` marker.
     """
     if never_voted.exists():
@@ -121,7 +121,7 @@ def archive_directory(data_dir: Path, never_voted: Path) -> str:
         f"{data_dir.name}.retired-{_number(previous_directories[-1]) + 1 if previous_directories else 1}"
     )
     data_dir.rename(archived)
-    for old in [*previous_directories, archived][:-ARCHIVED_KEPT]:
+    for old in [*previous_directories, archived][:-MAX_ARCHIVES]:
         shutil.rmtree(old)
     return f"the directory of the removed etcd member was renamed to {archived}"
 
@@ -226,22 +226,22 @@ class LocalMember:
         while True:
             idle_steps = 0 if is_under_way or inputs != self._inputs() else idle_steps + 1
             known, inputs, is_under_way = self._view.nodes.get(self._identity.node), self._inputs(), False
-            is_due = (idle_steps < EAGER_CHECKS or idle_steps % SELDOM_EVERY == 0) and self._has_work()
+            is_due = (idle_steps < EAGER_CHECKS or idle_steps % SLOW_CHECK_EVERY == 0) and self._has_work()
             if is_due and known is not None and (known.record.vote_pending or not known.record.votes):
-                if not self._is_place_free():
-                    await self._context.give_way()
+                if not self._has_voter_slot():
+                    await self._context.defer_to_leases()
                 try:
                     waiting = await self._advance(known)
                     is_under_way = not waiting
                 except (EtcdError, StoreError) as problem:
-                    waiting, is_under_way = f"this node has no vote yet: {problem}", self._is_place_free()
+                    waiting, is_under_way = f"this node has no vote yet: {problem}", self._has_voter_slot()
                 if waiting and waiting != message:
                     log.info("database member", detail=waiting)
                 message = waiting
             # No store change signals that etcd will accept the next step, so poll instead of waiting for a daemon step.
-            await (asyncio.sleep if is_under_way else self._context.rest)(STEP_PAUSE_S)
+            await (asyncio.sleep if is_under_way else self._context.wait_for_next_check)(STEP_PAUSE_S)
 
-    def _is_place_free(self) -> bool:
+    def _has_voter_slot(self) -> bool:
         known = self._view.nodes.get(self._identity.node)
         has_room = len(self._view.authority.voters) < MAX_VOTERS
         return known is None or known.record.vote_pending or (bool(known.record.weight) and has_room)
@@ -249,14 +249,16 @@ class LocalMember:
     def _has_work(self) -> bool:
         """Return True if this node may get a member, or must clean up after one."""
         return (
-            self._is_place_free() or bool(self._view.node_intent(self._identity.node).rebuild) or self.data_dir.exists()
+            self._has_voter_slot()
+            or bool(self._view.node_intent(self._identity.node).rebuild)
+            or self.data_dir.exists()
         )
 
     def _inputs(self) -> object:
         """Return the state that must change before the member list is queried again. A failover frees no vote."""
         view = self._view
         return (
-            view.position if self._is_place_free() else (view.authority.voters, view.node_intent(self._identity.node))
+            view.position if self._has_voter_slot() else (view.authority.voters, view.node_intent(self._identity.node))
         )
 
     async def _advance(self, known: Versioned[NodeSpec]) -> str:

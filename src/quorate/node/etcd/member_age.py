@@ -70,7 +70,7 @@ class MemberAge:
         self._node = context.node
         self._data_dir = data_dir = context.file_paths.store / member_name(context.node)
         self._seen_file = seen_file = context.file_paths.seen_logs
-        self.stopped: OlderLog | LogAhead | DifferentData | None = None
+        self.blocked_by: OlderLog | LogAhead | DifferentData | None = None
         """Why the member must not run until it has been rebuilt. None if the member may run."""
         self.damage = ""
         """Why the member cannot start with its files. Empty if no damage is known."""
@@ -79,36 +79,36 @@ class MemberAge:
         self._blocked_file = blocked_member_file(data_dir)
         self._own: MemberLog | None = None
         self._last_progress: MemberLog | None = None
-        self._led = False
+        self._had_leader = False
         self._removals = 0
         """How often the member was removed. Results from before a removal do not apply to the new member."""
         self._compared = False
         """True once the store has been compared with what this node had read. That requires a store that works
         without this node's member."""
-        self._seen = load_seen(seen_file)
+        self._seen = load_seen_logs(seen_file)
         """The last known log position of every node's member, also of this node's own."""
         self._saved = dict(self._seen)
 
     @property
     def own_log(self) -> MemberLog | None:
         """The log position of this node's member, or None if its data is unusable."""
-        return None if self.is_damaged else self._own
+        return None if self.is_corrupt else self._own
 
     @property
-    def is_damaged(self) -> bool:
+    def is_corrupt(self) -> bool:
         """True if the member's files are corrupt, or its data differs from the other members'."""
-        return bool(self.damage) or isinstance(self.stopped, DifferentData)
+        return bool(self.damage) or isinstance(self.blocked_by, DifferentData)
 
     @property
     def needs_rebuild(self) -> bool:
         """True if the member cannot run, and has no changes that an administrator must review first."""
-        return not isinstance(self.stopped, LogAhead) and (self.is_damaged or self.stopped is not None)
+        return not isinstance(self.blocked_by, LogAhead) and (self.is_corrupt or self.blocked_by is not None)
 
-    def seen_of(self, node: int) -> MemberLog | None:
+    def last_seen_log(self, node: int) -> MemberLog | None:
         """Return the newest log position that this node has seen of another node's member."""
         return self._seen.get(node)
 
-    def damaged(self, what: str) -> None:
+    def mark_corrupt(self, what: str) -> None:
         """Record that the member's files are corrupt, so that other nodes do not take them for the newest data."""
         self.damage = what
         self._context.send_to_sentinel(MemberProgress(None, in_use=False, led=False))
@@ -167,8 +167,8 @@ class MemberAge:
                 case _ if self._has_to_compare(heard) and boot_time_s() - began_s < COMPARE_TIMEOUT_S:
                     # Entry counts hide the loss if the other members have since written more entries than they lost.
                     await self._compare()
-                    if self.stopped is not None or self._compared:
-                        return self.stopped is None
+                    if self.blocked_by is not None or self._compared:
+                        return self.blocked_by is None
                     await self._context.stepped()
                 case _:
                     return True
@@ -206,14 +206,14 @@ class MemberAge:
         if (ahead or previous) and removals == self._removals:
             await self._block_member(LogAhead(()) if ahead else OlderLog(()))
 
-    def looked(self, member: int, last_entry: int, *, led: bool) -> None:
+    def record_progress(self, member: int, last_entry: int, *, led: bool) -> None:
         """Record the running member's log position, and whether it has a leader.
 
         The sentinel gets each position one call later, when the entry is certainly on disk: etcd counts an entry
         shortly before writing it.
         """
         before, self._last_progress = self._last_progress, MemberLog(f"{member:x}", last_entry)
-        self._led, self.damage = led, ""
+        self._had_leader, self.damage = led, ""
         if before is not None and before.member == self._last_progress.member:
             self._own = before
             self._seen[self._node] = before
@@ -222,12 +222,12 @@ class MemberAge:
     def ended(self) -> None:
         """Report to the sentinel that the member's process has exited."""
         if self._last_progress is not None:
-            self._last_progress, self._led = None, False
+            self._last_progress, self._had_leader = None, False
             self._context.send_to_sentinel(MemberProgress(self.own_log, in_use=False, led=False))
 
     def problem(self) -> str:
         """Describe what is wrong with the member's disk, or return "" if nothing is."""
-        match self.stopped:
+        match self.blocked_by:
             case None:
                 return ""
             case OlderLog(than_data=True):
@@ -254,12 +254,12 @@ class MemberAge:
                     f"node, from {older}"
                 )
 
-    def member_removed(self) -> None:
+    def on_member_removed(self) -> None:
         """Forget the previous member, after it was removed from etcd and its directory archived."""
         self._removals += 1
         self.damage = ""
         self._blocked_file.unlink(missing_ok=True)
-        self.stopped, self._own, self._last_progress, self._led = None, None, None, False
+        self.blocked_by, self._own, self._last_progress, self._had_leader = None, None, None, False
         self._compared = True  # the changes that this node had read are no longer on its disk
         self._context.send_to_sentinel(MemberProgress(None, in_use=False, led=False))
 
@@ -267,7 +267,7 @@ class MemberAge:
         """Periodically check whether the member may run, and save all members' log positions. Never returns."""
         save_at_s = 0.0
         while True:
-            await self._context.rest(CHECK_INTERVAL_S)
+            await self._context.wait_for_next_check(CHECK_INTERVAL_S)
             await self.check()
             if self._seen != self._saved and boot_time_s() >= save_at_s:
                 save_at_s = boot_time_s() + SAVE_S
@@ -290,16 +290,16 @@ class MemberAge:
             known = self._seen.get(one.peer.node)
             if one.log is not None and one.log_in_use and not (known and one.log.is_older_than(known)):
                 self._seen[one.peer.node] = one.log
-        if self.stopped is not None:
+        if self.blocked_by is not None:
             return
         if self._last_progress is not None and detect_rollback(self._own, report.heard) is not None:
             led = await self._has_leader()
             older = reason_to_stop(self._own, self._context.heard(), self._voters(), led=led)
             if older is not None:
                 await self._block_member(older)
-        if self.stopped is None and not self._compared and has_majority_without_member(report.heard, self._voters()):
+        if self.blocked_by is None and not self._compared and has_majority_without_member(report.heard, self._voters()):
             await self._compare()
-        if self.stopped is not None:
+        if self.blocked_by is not None:
             self._context.send_to_sentinel(EndProcess("etcd"))
 
     async def _has_leader(self) -> bool:
@@ -307,16 +307,16 @@ class MemberAge:
         try:
             return bool((await self._context.etcd_client.status(self._context.own_member_url())).leader)
         except EtcdError:
-            return self._led
+            return self._had_leader
 
-    async def differs(self, what: str) -> None:
+    async def block_diverged(self, what: str) -> None:
         """Stop and block the running member, because its data differs from the majority's."""
         await self._block_member(DifferentData(what))
         self._context.send_to_sentinel(EndProcess("etcd"))
 
     async def _block_member(self, found: OlderLog | LogAhead | DifferentData) -> None:
         """Block this node's member and persist the reason, except for an outdated disk: the next start detects that."""
-        self.stopped, removals = found, self._removals
+        self.blocked_by, removals = found, self._removals
         self._context.send_to_sentinel(MemberProgress(self.own_log, in_use=False, led=False))
         log.warning("database member", detail=f"the etcd member does not run: {self.problem()}")
         try:
@@ -349,7 +349,7 @@ def load_blocked_reason(path: Path) -> LogAhead | DifferentData | None:
     return DifferentData(found.differs) if found.differs else LogAhead(found.ahead_of)
 
 
-def load_seen(path: Path) -> dict[int, MemberLog]:
+def load_seen_logs(path: Path) -> dict[int, MemberLog]:
     """Return the last known log position of each node's member; empty if the file is missing or corrupt."""
     try:
         return seen_logs.decode(path.read_bytes())

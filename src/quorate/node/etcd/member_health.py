@@ -51,7 +51,7 @@ MEASURE_INTERVAL_S: Final = 30.0
 COMPARE_INTERVAL_S: Final = 900.0
 COMPARE_SOON_S: Final = 10.0
 """Seconds until the members' data is compared again, after a comparison was impossible or found a difference."""
-FRESH_S: Final = 2.0
+START_MARGIN_S: Final = 2.0
 """A member process at most this many seconds older than the daemon counts as started together with it."""
 TAIL_BYTES: Final = 64 << 10
 
@@ -103,7 +103,7 @@ class MemberHealthTask:
     async def run(self) -> None:
         """Check this node's etcd member every `CHECK_INTERVAL_S`."""
         while True:
-            await self._context.rest(CHECK_INTERVAL_S)
+            await self._context.wait_for_next_check(CHECK_INTERVAL_S)
             try:
                 await self.check()
             except StoreError:
@@ -121,7 +121,7 @@ class MemberHealthTask:
             self._health.reset()
             self._silent_from = None
             self._differs, self._disagrees = "", ""
-        elif self._age.stopped is not None:
+        elif self._age.blocked_by is not None:
             self._differs = self._age.problem()
             self._trust(False)
         elif self._is_quiet():
@@ -134,30 +134,30 @@ class MemberHealthTask:
                 if status.leader and pid == self._pid:
                     self._responses, self._responded_at = (*responses[-1:], revision), self._now()
                 self._silent_from = None
-                self._age.looked(status.header.member_id, status.raftIndex, led=bool(status.leader))
+                self._age.record_progress(status.header.member_id, status.raftIndex, led=bool(status.leader))
                 self._health.record_check(self._now(), responded=True)
                 if self._now() >= self._compare_at:
                     await self._compare(endpoint)
                 await self._measure(endpoint)
             except (NotSent, NoResponse):
                 self._health.record_check(self._now(), responded=False)
-                await self._look_for_damage()
+                await self._detect_corruption()
             except EtcdError:
                 self._health.record_check(self._now(), responded=True)  # an error response, for example no leader
         fails = self._health.has_failed(self._now()) or bool(self._differs)
         await self._write_report(bool(self._ports.port) or (bool(endpoint) and fails))
 
-    async def _look_for_damage(self) -> None:
+    async def _detect_corruption(self) -> None:
         file_paths = self._context.file_paths
         size = await in_thread(_size, self._log)
         self._silent_from = size if self._silent_from is None else min(size, self._silent_from)
         if not self._health.has_failed(self._now()) or self._lost_changes() or self._age.damage:
             return
         if not (file_paths.store / member_name(self._node)).exists():
-            self._age.damaged("its data directory is missing")
+            self._age.mark_corrupt("its data directory is missing")
         elif damage := find_corruption(await in_thread(_tail, self._log, self._silent_from)):
             self._silent_from = None
-            self._age.damaged(damage)
+            self._age.mark_corrupt(damage)
 
     async def _check_learner(self, endpoint: str) -> None:
         """Record whether the learner responds. Otherwise the status would show its vote as pending forever."""
@@ -181,7 +181,7 @@ class MemberHealthTask:
             and not (context.report is None or context.report.silent)
         )
 
-    def process(self, pid: int) -> None:
+    def set_pid(self, pid: int) -> None:
         """Record the member's PID as reported by the sentinel; 0 if it is not running."""
         if pid != self._pid:
             self._responses = ()
@@ -189,7 +189,7 @@ class MemberHealthTask:
             self._age.ended()
         if pid in {0, self._pid}:
             return
-        fresh = bool(self._pid) or _age_s(pid, self._now()) < self._now() - self._began_s + FRESH_S
+        fresh = bool(self._pid) or _age_s(pid, self._now()) < self._now() - self._began_s + START_MARGIN_S
         self._pid = pid
         if fresh:
             self._differs, self._disagrees, self._compare_at = "", "", self._now()
@@ -226,7 +226,7 @@ class MemberHealthTask:
         self._differs, self._disagrees = (what, "") if distrusted else ("", what)
         if distrusted:
             self._trust(False)
-            await self._age.differs(what)
+            await self._age.block_diverged(what)
         self._trust(not what)
         self._compare_at = self._now() + (COMPARE_INTERVAL_S if others and not what else COMPARE_SOON_S)
 
@@ -287,9 +287,9 @@ class MemberHealthTask:
         return found_ms if is_profile_changing(self._view) or found_ms != wanted_election_ms(self._view) else 0
 
     def _disk_age(self) -> DiskAge:
-        if isinstance(self._age.stopped, OlderLog):
+        if isinstance(self._age.blocked_by, OlderLog):
             return "older"
-        return "ahead" if isinstance(self._age.stopped, LogAhead) or self._lost_changes() else ""
+        return "ahead" if isinstance(self._age.blocked_by, LogAhead) or self._lost_changes() else ""
 
 
 def election_ms_of(pid: int) -> int:

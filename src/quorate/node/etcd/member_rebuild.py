@@ -16,7 +16,7 @@ from quorate.model.problems import Refused
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import LocalMember
 from quorate.node.etcd.member_age import MemberAge
-from quorate.node.etcd.temporary_member import listed_by
+from quorate.node.etcd.temporary_member import fetch_members
 from quorate.node.log import log
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 CHECK_INTERVAL_S: Final = 1.0
 LISTED_TIMEOUT_S: Final = 5.0
-DAMAGE_PAUSE_S: Final = 3600.0
+REBUILD_COOLDOWN_S: Final = 3600.0
 """A member that is corrupt again within this time is not rebuilt until it has passed: its disk is probably broken."""
 
 
@@ -41,32 +41,32 @@ class MemberRebuild:
         self._age = age
         self._member = member
         self._why = ""
-        self._pauses_until = 0.0
+        self._cooldown_until = 0.0
 
     async def run(self) -> None:
         """Check once a second whether the member must be rebuilt. Never returns."""
         while True:
-            await self._context.rest(CHECK_INTERVAL_S)
+            await self._context.wait_for_next_check(CHECK_INTERVAL_S)
             await self.check(boot_time_s())
 
     async def check(self, now: float) -> None:
         """Start a rebuild if it is needed and safe."""
-        context, is_damaged = self._context, self._age.is_damaged
-        if not self._age.needs_rebuild or (is_damaged and now < self._pauses_until):
+        context, is_damaged = self._context, self._age.is_corrupt
+        if not self._age.needs_rebuild or (is_damaged and now < self._cooldown_until):
             return
         if (other := only_other_voter(context.node, context.nodes(), context.quorum_spec)) is not None:
-            has_begun = await self._refill_from(other)
+            has_begun = await self._resync_from(other)
         else:
             asked = self._view.node_intent(context.node).rebuild
             has_begun = not asked and await self._may_rebuild() and await self._request_rebuild()
         if has_begun and is_damaged:
-            self._pauses_until = now + DAMAGE_PAUSE_S
+            self._cooldown_until = now + REBUILD_COOLDOWN_S
 
     @property
     def _problem(self) -> str:
         return self._age.problem() or self._age.damage
 
-    async def _refill_from(self, other: NodeSpec) -> bool:
+    async def _resync_from(self, other: NodeSpec) -> bool:
         """Restart the member empty. With two voters, one cannot remove the other, but it has every change."""
         context = self._context
         urls = {context.own_spec().peer_url, other.peer_url}
@@ -74,10 +74,10 @@ class MemberRebuild:
         def is_safe() -> bool:
             heard = (one for one in context.heard() if one.peer.node == other.node)
             return self._age.needs_rebuild and any(
-                can_resync_member(one, self._age.seen_of(other.node)) for one in heard
+                can_resync_member(one, self._age.last_seen_log(other.node)) for one in heard
             )
 
-        members = await listed_by(context.file_paths, other, urls, LISTED_TIMEOUT_S) if is_safe() else ()
+        members = await fetch_members(context.file_paths, other, urls, LISTED_TIMEOUT_S) if is_safe() else ()
         if len(members) != len(urls) or any(member.isLearner for member in members) or not is_safe():
             return False
         log.warning("database member", detail=f"the etcd member is being rebuilt: {self._problem}")

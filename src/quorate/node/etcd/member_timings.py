@@ -27,7 +27,7 @@ class MemberTimingsTask:
     async def run(self) -> None:
         """Run `step` once a second. Never returns."""
         while True:
-            await self._context.rest(CHECK_INTERVAL_S)
+            await self._context.wait_for_next_check(CHECK_INTERVAL_S)
             try:
                 await self.step()
             except StoreError as problem:

@@ -43,7 +43,7 @@ class MemberVersionTask:
         self._context, self._view, self._member = context, context.view, member
         self._file: tuple[Path, int, int] | None = None
         """The path, inode and ctime of the binary whose version is known."""
-        self._look_at_s = self._query_at_s = 0.0
+        self._check_binary_at_s = self._query_at_s = 0.0
         self._queried_pid = 0
         """The PID of the member that last responded."""
         self._restarted_pid = 0
@@ -54,7 +54,7 @@ class MemberVersionTask:
     def _report(self) -> EtcdReport:
         return self._context.membership.software.etcd
 
-    def _tell(self, report: EtcdReport) -> None:
+    def _set_report(self, report: EtcdReport) -> None:
         membership = self._context.membership
         membership.software = replace(membership.software, etcd=report)
 
@@ -62,15 +62,15 @@ class MemberVersionTask:
         """Run `step` once a second. Never returns."""
         while True:
             await self.step(boot_time_s())
-            await self._context.rest(CHECK_INTERVAL_S)
+            await self._context.wait_for_next_check(CHECK_INTERVAL_S)
 
     async def step(self, now_s: float) -> None:
         """Refresh the versions that are due, restart the member if an upgrade requires it, and save the versions."""
         context, pid = self._context, self._context.processes.get("etcd", 0)
-        if now_s >= self._look_at_s:
-            self._look_at_s = now_s + INSTALLED_INTERVAL_S
+        if now_s >= self._check_binary_at_s:
+            self._check_binary_at_s = now_s + INSTALLED_INTERVAL_S
             with contextlib.suppress(EtcdMissing, OSError):  # a package is being replaced
-                await self._look_at_program()
+                await self._check_binary()
             if self._is_unsettled():
                 self._query_at_s = now_s
         if context.cache_updated_at and (pid not in {0, self._queried_pid} or now_s >= self._query_at_s):
@@ -86,14 +86,14 @@ class MemberVersionTask:
         known, installed = etcd_versions(self._view), self._report.installed
         return {*known.members.values()} != {installed} or numbers(known.data) != numbers(installed)[:2]
 
-    async def _look_at_program(self) -> None:
+    async def _check_binary(self) -> None:
         def identify() -> tuple[Path, int, int]:
             binary = etcd_binary(self._context.settings.etcd)
             return binary, (found := binary.stat()).st_ino, found.st_ctime_ns
 
         if (file := await in_thread(identify)) != self._file and (version := await in_thread(version_of, file[0])):
             self._file = file
-            self._tell(replace(self._report, installed=version))
+            self._set_report(replace(self._report, installed=version))
 
     async def _query_own_member(self, pid: int) -> None:
         client, endpoint = self._context.etcd_client, self._context.own_member_url()
@@ -101,7 +101,7 @@ class MemberVersionTask:
             if endpoint and (await client.status(endpoint)).leader:
                 running, data = parse_versions((await client.http_get(endpoint, "/version")).encode())
                 self._queried_pid = pid
-                self._tell(replace(self._report, running=running, data=data))
+                self._set_report(replace(self._report, running=running, data=data))
 
     async def _query_quorum_resource(self) -> None:
         context = self._context
@@ -110,7 +110,7 @@ class MemberVersionTask:
             async with contextlib.aclosing(PeerClient(await in_thread(tls_context, context.file_paths.pki))) as peers:
                 with contextlib.suppress(PeerUnreachable):
                     if version := (await peers.probe(urls[0].removeprefix("https://"))).etcd:
-                        self._tell(replace(self._report, of_quorum_resource=version))
+                        self._set_report(replace(self._report, of_quorum_resource=version))
 
     async def _restart(self, pid: int) -> None:
         """Restart the member with the installed version, or cancel the restart. No other node upgrades meanwhile."""
@@ -135,7 +135,7 @@ class MemberVersionTask:
             self._restarted_pid = pid
         else:
             self._restarted_pid = 0
-            self._tell(replace(report, restarts=False))
+            self._set_report(replace(report, restarts=False))
 
     async def _do_others_respond(self) -> bool:
         """Query the other members directly. The store shows a member's failure only after 8 s."""

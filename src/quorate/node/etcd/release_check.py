@@ -29,8 +29,8 @@ VERSION_TIMEOUT_S: Final = 30.0
 """The timeout of `etcd --version`. It normally takes about 15 ms, but much longer while a machine boots."""
 
 
-UNTESTED_ENVIRONMENT: Final = "QUORATE_ALLOW_UNTESTED_ETCD"
-VERSION_ENVIRONMENT: Final = "QUORATE_INSTALLED_ETCD"
+UNTESTED_VARIABLE: Final = "QUORATE_ALLOW_UNTESTED_ETCD"
+VERSION_VARIABLE: Final = "QUORATE_INSTALLED_ETCD"
 """The variable in which `quorate node run` passes the checked version to the daemon. The flags of the first start
 depend on it."""
 
@@ -42,10 +42,10 @@ class CheckedEtcd(LocalValue):
     problems: tuple[Problem, ...] = ()
 
 
-def missing_etcd(named: str) -> Problem | None:
-    """Return a problem if this machine has no etcd. `named` is the `etcd` setting of node.toml."""
-    if named:
-        return None if os.access(named, os.X_OK) else error("etcd_not_executable", where=named, file=named)
+def missing_etcd(setting: str) -> Problem | None:
+    """Return a problem if this machine has no etcd. `setting` is the `etcd` setting of node.toml."""
+    if setting:
+        return None if os.access(setting, os.X_OK) else error("etcd_not_executable", where=setting, file=setting)
     try:
         find_binary(os.environ)
     except EtcdMissing:
@@ -101,7 +101,7 @@ def version_of(binary: Path) -> str:
 def check_version(shown: str, *, untested: bool = False) -> str:
     """Return why this etcd release must not be used, or "" if it is accepted.
 
-    `untested` or `UNTESTED_ENVIRONMENT` waives the last of these reasons:
+    `untested` or `UNTESTED_VARIABLE` waives the last of these reasons:
 
     - before 3.4.20: a leader dropped ReadIndex requests early in its term, which blocked reads;
     - 3.4.20, 3.5.3 and 3.5.4: a single-member cluster could acknowledge a write and lose it in a crash (etcd issue
@@ -119,7 +119,7 @@ def check_version(shown: str, *, untested: bool = False) -> str:
         return f"etcd {shown} can damage data when it crashes under load"
     if version == (3, 5, 5):
         return f"etcd {shown} can damage data when it crashes during defragmentation"
-    if version >= (3, 7, 0) and not untested and os.environ.get(UNTESTED_ENVIRONMENT) != "1":
+    if version >= (3, 7, 0) and not untested and os.environ.get(UNTESTED_VARIABLE) != "1":
         return f"Quorate has not been tested with etcd {shown}; allow_untested_etcd in node.toml accepts it"
     return ""
 

@@ -32,7 +32,7 @@ PeerList = tuple[tuple[str, str], ...]
 """The name and the peer address of each member."""
 
 
-async def settled_members(
+async def wait_for_stable_members(
     fetch: Callable[[], Awaitable[tuple[Member, ...]]], needed: Iterable[str], *, pause_s: float = PAUSE_S
 ) -> tuple[Member, ...]:
     """Poll `fetch` until the member list is stable and has every needed peer URL, then return it.
@@ -51,14 +51,14 @@ async def settled_members(
         await asyncio.sleep(pause_s)
 
 
-async def listed_by(
+async def fetch_members(
     file_paths: FilePaths, node: NodeSpec, needed: Iterable[str], timeout_s: float
 ) -> tuple[Member, ...]:
     """Return the stable member list of `node`'s etcd member; empty if it still changes after `timeout_s`."""
     async with contextlib.aclosing(PeerClient(tls_context(file_paths.pki))) as peers:
         try:
             async with asyncio.timeout(timeout_s):
-                return await settled_members(lambda: peers.members(node.peer_url), needed)
+                return await wait_for_stable_members(lambda: peers.members(node.peer_url), needed)
         except TimeoutError:
             return ()
 

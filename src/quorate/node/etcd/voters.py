@@ -29,9 +29,9 @@ from quorate.node.log import log
 from quorate.ports.store import StoreError
 
 CHECK_INTERVAL_S: Final = 0.2
-LONGEST_PAUSE_S: Final = 1.6
+MAX_BACKOFF_S: Final = 1.6
 """The maximum of the exponential backoff between checks while the store does not respond."""
-CHECK_SELDOM_S: Final = 5.0
+IDLE_INTERVAL_S: Final = 5.0
 """Seconds between checks of the votes while nothing changes.
 
 Each check adds an entry to every member's Raft log. So only the coordinator checks, unless the cluster has a quorum
@@ -45,7 +45,7 @@ class VoterTask:
         """Set up the task. `record_open` returns why the light witness's record is not closed yet, or ""."""
         self._context = context
         self._record_open = record_open
-        self.waiting = ""
+        self.wait_reason = ""
         """Why a change of votes is delayed. Empty if no change is delayed."""
 
     async def run(self) -> None:
@@ -54,18 +54,18 @@ class VoterTask:
         checked_at, pause_s = 0.0, CHECK_INTERVAL_S
         loop = asyncio.get_running_loop()
         while True:
-            await self._context.rest(pause_s)
+            await self._context.wait_for_next_check(pause_s)
             context = self._context
             if not (context.leads() or context.view.quorum_spec.kind):
                 checked, pause_s = None, CHECK_INTERVAL_S
                 continue
-            await context.give_way(unless=self._is_urgent)
+            await context.defer_to_leases(unless=self._is_urgent)
             known = self._decision_inputs()
             busy = context.view.authority.pending_voters or context.view.quorum_spec.kind
-            is_due = (busy or context.leads()) and loop.time() >= checked_at + CHECK_SELDOM_S
+            is_due = (busy or context.leads()) and loop.time() >= checked_at + IDLE_INTERVAL_S
             if known == checked and not (busy and self._unfinished()) and not is_due:
                 continue
-            pause_s = min(2 * pause_s, LONGEST_PAUSE_S)
+            pause_s = min(2 * pause_s, MAX_BACKOFF_S)
             try:
                 members = await context.etcd_client.members(timeout_s=context.etcd_client.short_timeout_s)
                 context.store_members, pause_s = members, CHECK_INTERVAL_S
@@ -75,7 +75,7 @@ class VoterTask:
                 if step is not None:
                     await self._execute(step)
                     continue
-                self.waiting = ""
+                self.wait_reason = ""
                 checked, checked_at = known, loop.time()
             except (EtcdError, StoreError) as problem:
                 log.retry("votes", detail=f"the votes cannot be changed yet: {problem}")
@@ -167,7 +167,7 @@ class VoterTask:
         etcd_client, view = self._context.etcd_client, self._context.view
         if not isinstance(step, votes.VoteWait):
             log.info("votes", step=type(step).__name__, detail=str(step))
-            self.waiting = ""
+            self.wait_reason = ""
         match step:
             case votes.AddQuorumMember():
                 url = _witness_url(view.quorum_spec) or _quorum_url(view.nodes[view.quorum_holder()].record)
@@ -191,7 +191,7 @@ class VoterTask:
             case votes.ForgetForcedQuorum():
                 await self._forget_force()
             case votes.VoteWait(why=why):
-                self.waiting = why
+                self.wait_reason = why
 
     async def _forget_force(self) -> None:
         forced, coordinator = self._context.view.forced, self._context.view.authority.coordinator

@@ -11,7 +11,7 @@ from pathlib import Path
 from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.quorum.member_log import MemberLog
 from quorate.node.config.identity import write_file
-from quorate.node.etcd.member_age import load_seen
+from quorate.node.etcd.member_age import load_seen_logs
 from quorate.runtime.threads import in_thread
 from quorate.wire import seen_logs
 
@@ -21,7 +21,7 @@ class SeenWitnessLog:
 
     def __init__(self, path: Path) -> None:
         self._path = path
-        self._newest = load_seen(path).get(QUORUM_VOTER)
+        self._newest = load_seen_logs(path).get(QUORUM_VOTER)
 
     async def newest(self, log: MemberLog, *, note: bool) -> MemberLog:
         """Return the newer of `log` and the saved position of the same member. If `note` is set, also save it."""

@@ -40,19 +40,17 @@ def _read(text: str) -> Certificate:
     return read_certificate(ssl.PEM_cert_to_DER_cert(text))
 
 
-def renewal_reason(certificate: Path, places: Iterable[str], now: dt.datetime) -> str:
+def renewal_reason(certificate: Path, names: Iterable[str], now: dt.datetime) -> str:
     """Return why a certificate must be renewed, or "" if it need not be.
 
-    `places` are the node's addresses and names, which the certificate must cover. Raises OSError or ValueError if the
+    `names` are the node's addresses and names, which the certificate must cover. Raises OSError or ValueError if the
     file cannot be read.
     """
     read = _read(certificate.read_text())
     days = (read.expires_at - now).days
     if days < RENEW_DAYS:
         return f"it expires in {pluralize(days, 'day')}" if days >= 0 else "it has expired"
-    missing = sorted(
-        address_or_name for address_or_name in set(places) - {""} if not read.is_valid_for(address_or_name)
-    )
+    missing = sorted(address_or_name for address_or_name in set(names) - {""} if not read.is_valid_for(address_or_name))
     return f"it is not valid for {', '.join(missing)}" if missing else ""
 
 
@@ -74,24 +72,24 @@ def clock_problem(certificate: Path, node: str, now: dt.datetime) -> Problem | N
 class CertificateRenewalTask:
     """Renews the certificate of one node."""
 
-    def __init__(self, context: NodeContext, renewed: Callable[[], None]) -> None:
-        """Set up the task. It calls `renewed` when there is a new certificate."""
+    def __init__(self, context: NodeContext, on_renewed: Callable[[], None]) -> None:
+        """Set up the task. It calls `on_renewed` when there is a new certificate."""
         self._context = context
         self._certificate = context.file_paths.pki / "node.pem"
-        self._renewed = renewed
+        self._on_renewed = on_renewed
         self.problem: Problem | None = None
         """Why the certificate could not be renewed. None if there is no such problem."""
 
     async def run(self) -> None:
         """Check the certificate every `CHECK_INTERVAL_S` until the task is cancelled."""
-        used = self._written_at()
+        used = self._mtime_ns()
         while True:
             await asyncio.sleep(CHECK_INTERVAL_S)
             await self.check()
-            if (written := self._written_at()) != used:
+            if (written := self._mtime_ns()) != used:
                 used = written
                 try:
-                    self._renewed()
+                    self._on_renewed()
                 except OSError as problem:  # the new file is unusable: the current certificate stays in use
                     log.info("certificate", detail=f"certificate {self._certificate} cannot be used: {problem}")
 
@@ -119,7 +117,7 @@ class CertificateRenewalTask:
             return None
         return warning("authorities_expire", where="cluster", at=end.date())
 
-    def _written_at(self) -> int:
+    def _mtime_ns(self) -> int:
         try:
             return self._certificate.stat().st_mtime_ns
         except OSError:

@@ -39,8 +39,8 @@ def node_files(credentials: Credentials, key: bytes) -> Mapping[str, bytes]:
 class CertificateSigner:
     """Signs certificates with this cluster's CA keys."""
 
-    def __init__(self, places: FilePaths) -> None:
-        self._file_paths = places
+    def __init__(self, file_paths: FilePaths) -> None:
+        self._file_paths = file_paths
 
     def fingerprint(self) -> bytes:
         """Return the SHA-256 fingerprint of the node CA's certificate."""
@@ -90,8 +90,8 @@ class CertificateSigner:
         from quorate.adapters import pki
 
         ca = pki.load_ca(self._file_paths.pki, key_names.NODE_CA, key_names.NODE_CA_KEY)
-        places = (address, "127.0.0.1", name)  # not localhost: that name is only in the certificates of nodes
-        signed = pki.sign_node(ca, certificate_request.encode(), name, places, pki.WITNESS_UNIT)
+        names = (address, "127.0.0.1", name)  # not localhost: that name is only in the certificates of nodes
+        signed = pki.sign_node(ca, certificate_request.encode(), name, names, pki.WITNESS_UNIT)
         return (
             signed.decode(),
             (self._file_paths.pki / key_names.NODE_CA).read_text(),

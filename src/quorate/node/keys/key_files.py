@@ -17,11 +17,11 @@ from quorate.model.shared_keys import KeyStatus, NodeKeys, SharedKeys, split_pem
 from quorate.node.config.identity import write_file
 from quorate.node.keys.node_certificate import issue_node_certificate
 
-REACHED: Final = "key_progress.json"
+PROGRESS_FILE: Final = "key_progress.json"
 """The file with the number of the last key replacement in which this node took part, and its last step."""
-COMING: Final = "coming.json"
+PENDING_KEYS_FILE: Final = "coming.json"
 """The file with new keys that this node already accepts from others, but does not use yet."""
-FIRST: Final = KeyStatus(number=1, step="done")
+INITIAL_PROGRESS: Final = KeyStatus(number=1, step="done")
 """The progress recorded for the cluster's initial keys."""
 
 
@@ -44,10 +44,10 @@ def generate_keys(cluster_id: str, number: int) -> SharedKeys:
     )
 
 
-def first_keys(made: SharedKeys) -> NodeKeys:
+def initial_keys(made: SharedKeys) -> NodeKeys:
     """Return the keys of a new cluster as its first node stores them."""
     return NodeKeys(
-        key_progress=FIRST,
+        key_progress=INITIAL_PROGRESS,
         node_authorities=made.node_authority,
         node_authority_key=made.node_authority_key,
         user_authorities=made.user_authority,
@@ -59,7 +59,7 @@ def first_keys(made: SharedKeys) -> NodeKeys:
 
 def key_progress(pki_directory: Path) -> KeyStatus:
     """Return the last step of a key replacement that this node has taken. Raises OSError and CorruptData."""
-    return decode((pki_directory / REACHED).read_bytes(), KeyStatus, str(pki_directory / REACHED))
+    return decode((pki_directory / PROGRESS_FILE).read_bytes(), KeyStatus, str(pki_directory / PROGRESS_FILE))
 
 
 def read_keys(directory: Path) -> NodeKeys:
@@ -76,7 +76,7 @@ def read_keys(directory: Path) -> NodeKeys:
         user_authority_key=text(key_names.USER_CA_KEY),
         heartbeat_keys=(directory / key_names.HEARTBEAT_KEY).read_bytes().hex(),
         secret_keys=text(key_names.SECRETS_KEY),
-        coming=_coming(directory),
+        coming=_read_pending_keys(directory),
     )
 
 
@@ -92,11 +92,11 @@ def key_files(held: NodeKeys) -> dict[str, bytes]:
         key_names.HEARTBEAT_KEY: bytes.fromhex(held.heartbeat_keys),
         key_names.SECRETS_KEY: held.secret_keys.encode(),
     }
-    coming = {COMING: encode(held.coming)} if held.coming is not None else {}
-    return {**files, **coming, REACHED: encode(held.key_progress)}  # written last: it commits the step
+    coming = {PENDING_KEYS_FILE: encode(held.coming)} if held.coming is not None else {}
+    return {**files, **coming, PROGRESS_FILE: encode(held.key_progress)}  # written last: it commits the step
 
 
-def accept(held: NodeKeys, new: SharedKeys) -> NodeKeys:
+def accept_new_keys(held: NodeKeys, new: SharedKeys) -> NodeKeys:
     """Return the keys after the first step of a replacement: the node accepts the new keys besides the old ones."""
     return replace(
         held,
@@ -109,7 +109,7 @@ def accept(held: NodeKeys, new: SharedKeys) -> NodeKeys:
     )
 
 
-def send(held: NodeKeys) -> NodeKeys:
+def use_new_keys(held: NodeKeys) -> NodeKeys:
     """Return the keys after the second step of a replacement: the node uses the new keys, but accepts the old ones."""
     new = held.coming
     if new is None:
@@ -126,7 +126,7 @@ def send(held: NodeKeys) -> NodeKeys:
     )
 
 
-def refuse(held: NodeKeys) -> NodeKeys:
+def reject_old_keys(held: NodeKeys) -> NodeKeys:
     """Return the keys after the last step of a replacement: the node rejects the old keys.
 
     Only the API still accepts old certificates, because the store lists the public key of each user and node. Secrets
@@ -143,7 +143,7 @@ def refuse(held: NodeKeys) -> NodeKeys:
     )
 
 
-def is_complete(held: NodeKeys) -> bool:
+def has_matching_ca_keys(held: NodeKeys) -> bool:
     """Return True if the CA private keys match their certificates. The certificates alone are public."""
     from quorate.adapters import pki
 
@@ -168,11 +168,11 @@ def write_keys(directory: Path, held: NodeKeys, own: NodeSpec) -> None:
         if not path.exists() or path.read_bytes() != content:
             write_file(path, content, mode=0o644 if name.endswith(".pem") else 0o600)
     if held.coming is None:
-        (directory / COMING).unlink(missing_ok=True)
+        (directory / PENDING_KEYS_FILE).unlink(missing_ok=True)
 
 
-def _coming(directory: Path) -> SharedKeys | None:
-    path = directory / COMING
+def _read_pending_keys(directory: Path) -> SharedKeys | None:
+    path = directory / PENDING_KEYS_FILE
     return decode(path.read_bytes(), SharedKeys, str(path)) if path.exists() else None
 
 

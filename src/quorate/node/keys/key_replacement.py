@@ -47,7 +47,7 @@ from quorate.runtime.threads import in_thread
 from quorate.schema.cluster import KeysResponse
 
 CHECK_INTERVAL_S: Final = 0.3
-SILENT_S: Final = 3.0
+STORE_SILENCE_S: Final = 3.0
 """After the store has not responded for this long, the node requests newer keys from other nodes."""
 MAX_QUERIED_NODES: Final = 5
 """The maximum number of nodes from which keys are requested concurrently."""
@@ -72,14 +72,14 @@ class KeyReplacementTask:
         self,
         context: NodeContext,
         fetch_keys: Callable[[NodeSpec], Awaitable[KeysResponse | None]],
-        changed: Callable[[bool], Awaitable[None]],
-        evicted: Callable[[EvictedNode], None],
+        on_changed: Callable[[bool], Awaitable[None]],
+        on_evicted: Callable[[EvictedNode], None],
         on_ready: Callable[[], None] = lambda: None,
     ) -> None:
         """Set up the task. `fetch_keys` fetches the shared keys from another node.
 
-        `changed` makes the node's processes use the key files. Its argument is True if the set of trusted CAs has
-        changed, which requires a restart of the etcd member. `evicted` is called when most other nodes report that this
+        `on_changed` makes the node's processes use the key files. Its argument is True if the set of trusted CAs has
+        changed, which requires a restart of the etcd member. `on_evicted` is called when most other nodes report that this
         node was evicted. `on_ready` is called after the startup request for newer keys, when the node may take part in the
         cluster.
         """
@@ -89,8 +89,8 @@ class KeyReplacementTask:
         self._node = context.node
         self._directory = context.file_paths.pki
         self._fetch_keys = fetch_keys
-        self._changed = changed
-        self._evicted = evicted
+        self._on_changed = on_changed
+        self._on_evicted = on_evicted
         self._on_ready = on_ready
         self._responses: dict[int, tuple[float, NodeKeys]] = {}
         """Each other node's last response with its keys, and when it arrived."""
@@ -107,18 +107,18 @@ class KeyReplacementTask:
         with self._context.supervisor.contained("shared keys"), contextlib.suppress(OSError, ValueError, CorruptData):
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(STARTUP_TIMEOUT_S):
-                    await self._others()
-            await self._take_newer(works=False)  # no timeout: all processes must get the same keys
+                    await self._query_others()
+            await self._take_newer(store_works=False)  # no timeout: all processes must get the same keys
         self._on_ready()
         while True:
-            silent = self._context.cache_age_s() >= SILENT_S
+            silent = self._context.cache_age_s() >= STORE_SILENCE_S
             try:
                 await self.check(silent=silent)
             except StoreError:
                 pass  # the next check tries again
             except (OSError, ValueError, CorruptData) as problem:
                 log.retry("shared keys", detail=f"the shared keys cannot be replaced: {problem}")
-            await self._context.rest(FETCH_INTERVAL_S if silent else CHECK_INTERVAL_S)
+            await self._context.wait_for_next_check(FETCH_INTERVAL_S if silent else CHECK_INTERVAL_S)
 
     async def poll_absent_nodes(self) -> None:
         """Periodically request newer keys from the nodes that are down. Never returns.
@@ -136,7 +136,7 @@ class KeyReplacementTask:
         absent = [spec.node for spec in self._context.nodes() if spec.node not in self._view.authority.up()]
         # The keys of a minority would only cause a warning, and that of one node is enough.
         if absent and self._view.nodes and (2 * len(absent) >= len(self._view.nodes) or self._context.leads()):
-            await self._fetch(absent, works=True)
+            await self._fetch(absent, store_works=True)
 
     async def check(self, *, silent: bool) -> None:
         """Take this node's next step if it is due, or fetch newer keys. Raises StoreError, OSError and CorruptData.
@@ -205,7 +205,7 @@ class KeyReplacementTask:
         """
         held = await in_thread(key_files.read_keys, self._directory)
         if missed_step(known.record, held.key_progress) and known.record.number > 1:
-            others = _newest(await self._others(), held)
+            others = _newest(await self._query_others(), held)
             if others is not None:
                 await self._use(held, others)
             else:
@@ -219,10 +219,12 @@ class KeyReplacementTask:
         """Return this node's keys after its next step, or None if no node that has the new keys responds."""
         if change.step == "accept":
             new = await self._new_keys(held, change)
-            return key_files.accept(held, new) if new is not None else None
+            return key_files.accept_new_keys(held, new) if new is not None else None
         if held.key_progress.number != change.number:  # this node was off when the others accepted the new keys
-            return _newest(await self._others(key_holders(change, self._statuses(), self._view.authority.up())), held)
-        return key_files.send(held) if change.step == "send" else key_files.refuse(held)
+            return _newest(
+                await self._query_others(key_holders(change, self._statuses(), self._view.authority.up())), held
+            )
+        return key_files.use_new_keys(held) if change.step == "send" else key_files.reject_old_keys(held)
 
     async def _new_keys(self, held: NodeKeys, change: KeyRotation) -> SharedKeys | None:
         """Fetch the new keys from a node that already has them, or generate them if none has."""
@@ -233,13 +235,13 @@ class KeyReplacementTask:
         ]
         if not nodes_with_keys:
             return await in_thread(key_files.generate_keys, self._context.identity.cluster_id, change.number)
-        responses = await self._others(nodes_with_keys)
+        responses = await self._query_others(nodes_with_keys)
         return next((one.coming for one in responses if one.coming and one.coming.number == change.number), None)
 
     def _statuses(self) -> dict[int, KeyStatus]:
         return {node: status.record for node, status in self._view.key_statuses.items()}
 
-    async def _others(self, wanted: Iterable[int] | None = None) -> list[NodeKeys]:
+    async def _query_others(self, wanted: Iterable[int] | None = None) -> list[NodeKeys]:
         """Request the shared keys from the nodes in `wanted`, and return the keys of those that respond.
 
         If `wanted` is None, query the next `MAX_QUERIED_NODES` other nodes.
@@ -260,7 +262,7 @@ class KeyReplacementTask:
         }
         self._eviction_reports = {**self._eviction_reports, **evictions} if not held else {}
         if 2 * len(self._eviction_reports) > len(others):
-            self._evicted(next(iter(self._eviction_reports.values())))
+            self._on_evicted(next(iter(self._eviction_reports.values())))
         elif evictions:
             # One node's report is not enough: an evicted node could claim that every other node was evicted.
             log.retry(
@@ -277,15 +279,15 @@ class KeyReplacementTask:
             self._responses[spec.node] = boot_time_s(), response.held
         return response
 
-    async def _fetch(self, wanted: Iterable[int] | None = None, *, works: bool = False) -> None:
+    async def _fetch(self, wanted: Iterable[int] | None = None, *, store_works: bool = False) -> None:
         """Fetch newer keys from another node, if this node was off during a replacement.
 
-        `wanted` are the nodes to query. `works` is True if this node can reach the store.
+        `wanted` are the nodes to query. `store_works` is True if this node can reach the store.
         """
-        if await self._others(wanted):
-            await self._take_newer(works=works)
+        if await self._query_others(wanted):
+            await self._take_newer(store_works=store_works)
 
-    async def _take_newer(self, *, works: bool) -> None:
+    async def _take_newer(self, *, store_works: bool) -> None:
         """Use newer keys that other nodes have sent. Raises OSError, ValueError and CorruptData."""
         if not self._responses:
             return
@@ -295,7 +297,7 @@ class KeyReplacementTask:
             return  # the usual case; validating the responses would import a large library
         usable = await in_thread(_complete, newer)
         try:
-            found = keys_to_adopt(held, usable, len(self._context.nodes()) - 1, store_works=works)
+            found = keys_to_adopt(held, usable, len(self._context.nodes()) - 1, store_works=store_works)
         except ConflictingKeys:
             log.retry(
                 "shared keys",
@@ -314,11 +316,11 @@ class KeyReplacementTask:
     async def _use(self, before: NodeKeys, after: NodeKeys) -> None:
         own = next(spec for spec in self._context.nodes() if spec.node == self._node)
         await in_thread(key_files.write_keys, self._directory, after, own)
-        await self._changed(_accepted(before) != _accepted(after))
+        await self._on_changed(_accepted(before) != _accepted(after))
 
 
 def _complete(responses: Mapping[int, NodeKeys]) -> dict[int, NodeKeys]:
-    return {node: one for node, one in responses.items() if key_files.is_complete(one)}
+    return {node: one for node, one in responses.items() if key_files.has_matching_ca_keys(one)}
 
 
 def _newest(responses: Iterable[NodeKeys], held: NodeKeys) -> NodeKeys | None:

@@ -32,11 +32,11 @@ class KeyActivation:
         self._context = context
         self._certificate_renewed = certificate_renewed
 
-    async def changed(self, trusted: bool) -> None:
-        """Make all processes use the key files. `trusted` is True if the set of trusted CAs has changed."""
+    async def activate(self, cas_changed: bool) -> None:
+        """Make all processes use the key files. `cas_changed` is True if the set of trusted CAs has changed."""
         self._context.send_to_sentinel(channel.HeartbeatKeys())
         self._certificate_renewed()
-        if not trusted:
+        if not cas_changed:
             return
         await self._context.etcd_client.set_tls(tls_context(self._context.file_paths.pki))
         previous = self._context.processes.get("etcd", 0)

@@ -14,7 +14,9 @@ from quorate.runtime.threads import in_thread
 CHECK_TIMEOUT_S = 10.0
 
 
-async def open_light(file_paths: FilePaths, kind: LightKind, path: str, cluster: str, timeout_s: float) -> LightWitness:
+async def open_witness(
+    file_paths: FilePaths, kind: LightKind, path: str, cluster: str, timeout_s: float
+) -> LightWitness:
     """Return the light witness of this cluster on a share or in an object store. Raises Refused."""
     opening = await in_thread(importlib.import_module, "quorate.adapters.quorum_storage.light_witnesses")
     opened: LightWitness = await in_thread(
@@ -32,10 +34,12 @@ def light_kind(spec: QuorumSpec) -> LightKind | None:
             return None
 
 
-async def light_problems(file_paths: FilePaths, kind: LightKind, path: str, cluster: str) -> tuple[Problem, ...]:
+async def light_witness_problems(
+    file_paths: FilePaths, kind: LightKind, path: str, cluster: str
+) -> tuple[Problem, ...]:
     """Return everything that makes a share or object store unfit as the light witness of this cluster."""
     try:
-        witness = await open_light(file_paths, kind, path, cluster, CHECK_TIMEOUT_S)
+        witness = await open_witness(file_paths, kind, path, cluster, CHECK_TIMEOUT_S)
         found = await witness.check()
         record = None if found else await witness.read()
     except Refused as refused:

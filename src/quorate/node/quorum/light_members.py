@@ -22,7 +22,7 @@ from quorate.model.quorum.configuration import QuorumStatus
 from quorate.model.records import Put, Unchanged
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.quorum.light_state import LightNoteFile
+from quorate.node.quorum.light_state import LightStateFile
 from quorate.node.store_client import tls_context
 
 STATUS_TIMEOUT_S: Final = 0.3
@@ -34,7 +34,7 @@ class MemberPair(LocalValue):
     `own` and `other` are both None if this node has no vote, or if there are more than two voters.
     """
 
-    leads: bool
+    has_leader: bool
     """True if this node's etcd member has a leader, so the store responds."""
     revision: int
     """The revision that this node's member reports, or 0 if it does not respond."""
@@ -71,7 +71,7 @@ class LightMembers:
             await self._peers.aclose()
             self._peers = None
 
-    async def read_pair(self, note_file: LightNoteFile) -> MemberPair | None:
+    async def read_pair(self, state_file: LightStateFile) -> MemberPair | None:
         """Return the state of both members, or None if this node's member does not respond.
 
         Raises OSError if the member's ID cannot be saved.
@@ -81,27 +81,27 @@ class LightMembers:
         with contextlib.suppress(EtcdError):
             status = await self._context.etcd_client.status(own.client_url, timeout_s=STATUS_TIMEOUT_S)
         if status is not None:
-            await note_file.note_member(status.header.member_id)
+            await state_file.record_member(status.header.member_id)
         self._peers = self._peers or PeerClient(tls_context(self._context.file_paths.pki))
         try:
             members = await self._peers.members(own.peer_url)
         except PeerUnreachable:
             await self.aclose()  # the keys may have been replaced, so read them again at the next attempt
             return None
-        mine, other = _own_and_other(members, note_file.note.member)
+        mine, other = _own_and_other(members, state_file.state.member)
         urls = other.peerURLs if other is not None else ()
         spec = next((spec for spec in self._context.nodes() if spec.peer_url in urls), None)
-        leads, revision = (status.leader != 0, status.header.revision) if status is not None else (False, 0)
-        return MemberPair(leads, revision, mine, other, spec)
+        has_leader, revision = (status.leader != 0, status.header.revision) if status is not None else (False, 0)
+        return MemberPair(has_leader, revision, mine, other, spec)
 
-    async def remove(self, other: Member, spec: NodeSpec, note_file: LightNoteFile) -> None:
+    async def remove(self, other: Member, spec: NodeSpec, state_file: LightStateFile) -> None:
         """Take the next step to remove the other node's vote.
 
         The removal is first saved on this node's disk, then recorded as pending in the store, and then requested from
         etcd. etcd may reject it for 5 s.
         """
         context = self._context
-        await note_file.note_removal(other.id)
+        await state_file.record_removal(other.id)
         self._written_with_both = None
         known = context.view.nodes.get(spec.node)
         if known is None:

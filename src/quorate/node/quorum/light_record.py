@@ -13,14 +13,14 @@ from quorate.model.quorum.light_address import LightKind
 from quorate.model.quorum.light_witness import BOTH, CLOSED, LightRecord, next_record
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.quorum.light_config import open_light
-from quorate.node.quorum.light_state import LightNoteFile
+from quorate.node.quorum.light_config import open_witness
+from quorate.node.quorum.light_state import LightStateFile
 from quorate.ports.light_witness import LightWitness, WitnessLost
 
 TIMEOUT_S: Final = 5.0
 
 
-class LightAccess:
+class LightWitnessClient:
     """Reads and replaces the record of the light witness from this node."""
 
     def __init__(self, context: NodeContext) -> None:
@@ -28,35 +28,35 @@ class LightAccess:
         self.reached = False
         self.problem = ""
         """Why this node cannot reach the light witness."""
-        self.doubt = True
+        self.in_doubt = True
         """True if the light witness may still execute an old swap request, from this daemon or a previous one."""
         self.won_record: LightRecord | None = None
         """The record with which this node won the right to continue alone. None until the witness has confirmed it."""
         self._context = context
         self._witness: LightWitness | None = None
-        self._note_file: LightNoteFile | None = None
-        self._place = ("", "")
+        self._state_file: LightStateFile | None = None
+        self._location = ("", "")
 
     @property
-    def note_file(self) -> LightNoteFile:
+    def state_file(self) -> LightStateFile:
         """This node's persistent state for the light witness. Available only after `open`."""
-        assert self._note_file is not None
-        return self._note_file
+        assert self._state_file is not None
+        return self._state_file
 
     def close(self) -> None:
         """Forget the light witness, because the cluster no longer uses it."""
-        self._witness, self._note_file, self._place = None, None, ("", "")
-        self.record, self.won_record, self.reached, self.problem, self.doubt = None, None, False, "", True
+        self._witness, self._state_file, self._location = None, None, ("", "")
+        self.record, self.won_record, self.reached, self.problem, self.in_doubt = None, None, False, "", True
 
     async def open(self, kind: LightKind, path: str) -> None:
         """Use the light witness at the given path from now on. Raises Refused, CorruptData, OSError."""
-        if self._witness is None or (kind, path) != self._place:
+        if self._witness is None or (kind, path) != self._location:
             self.close()
-            self._note_file = LightNoteFile(self._context.file_paths.light_note)
-            await self._note_file.at(kind, path)
+            self._state_file = LightStateFile(self._context.file_paths.light_state)
+            await self._state_file.select_witness(kind, path)
             cluster = self._context.identity.cluster_id
-            self._witness = await open_light(self._context.file_paths, kind, path, cluster, TIMEOUT_S)
-            self._place = (kind, path)
+            self._witness = await open_witness(self._context.file_paths, kind, path, cluster, TIMEOUT_S)
+            self._location = (kind, path)
 
     async def read(self) -> None:
         """Read the light witness's record. Raises OSError if its generation cannot be saved on this node's disk."""
@@ -72,50 +72,50 @@ class LightAccess:
             "the record of the light witness belongs to another cluster" if foreign else "",
         )
         if self.record is not None and not foreign:
-            await self.note_file.note_generation(self.record.generation)
+            await self.state_file.record_generation(self.record.generation)
             if self.record.holder == BOTH:
-                await self.note_file.note_swap(alone=False)
+                await self.state_file.record_swap(alone=False)
 
     async def swap(self, holder: int, *, alone: bool) -> None:
         """Compare-and-swap the light witness's record so that it names `holder`.
 
         If `alone` is True, the new record is kept in `won_record`. Raises WitnessLost if the witness does not respond;
-        the outcome is then unknown, and `doubt` is True.
+        the outcome is then unknown, and `in_doubt` is True.
         """
         assert self._witness is not None
-        node, previous, doubted = self._context.node, self.record, self.doubt
+        node, previous, doubted = self._context.node, self.record, self.in_doubt
         claim, cluster = f"{node}-{secrets.token_hex(8)}", self._context.identity.cluster_id
-        wanted = next_record(previous, self.note_file.note.seen, cluster=cluster, holder=holder, claim=claim)
-        self.won_record, self.doubt = None, True
+        wanted = next_record(previous, self.state_file.state.seen, cluster=cluster, holder=holder, claim=claim)
+        self.won_record, self.in_doubt = None, True
         if holder == node:
-            await self.note_file.note_swap(alone=True)
+            await self.state_file.record_swap(alone=True)
         done = await self._witness.swap(previous, wanted)
         log.info(
             "light witness",
             detail=f"write record {wanted.generation} for {_describe_holder(holder)}: {'done' if done else 'refused'}",
         )
-        self.doubt = doubted and not done
+        self.in_doubt = doubted and not done
         if done:
-            await self.note_file.note_generation(wanted.generation)
-            await self.note_file.note_swap(alone=holder == node)
+            await self.state_file.record_generation(wanted.generation)
+            await self.state_file.record_swap(alone=holder == node)
             self.record, self.won_record = wanted, wanted if alone else None
 
-    def lost_record(self) -> str:
+    def record_problem(self) -> str:
         """Return why the light witness's current record is unreliable, or "" if it is good.
 
         The record may have been deleted, or restored from an older backup.
         """
-        if not self.reached or self._note_file is None:
+        if not self.reached or self._state_file is None:
             return ""
         if self.record is None:
-            return RECORD_LOST if self.note_file.note.seen else ""
-        return RECORD_OLDER if self.record.generation < self.note_file.note.seen else ""
+            return RECORD_LOST if self.state_file.state.seen else ""
+        return RECORD_OLDER if self.record.generation < self.state_file.state.seen else ""
 
     def names_another(self) -> bool:
         """Return True if the light witness's record allows only another node to continue alone."""
         return self.reached and self.record is not None and self.record.holder not in {BOTH, CLOSED, self._context.node}
 
-    def is_open(self) -> str:
+    def why_not_closed(self) -> str:
         """Return why the light witness's record is not closed, or "" if it is.
 
         A closed record lets no node continue alone. Some changes of votes must wait for that.
@@ -123,7 +123,7 @@ class LightAccess:
         if not self.reached:
             return "the light witness does not respond, and its record may still be open"
         if self.record is None:
-            return "the record of the light witness is missing" if self.note_file.note.seen else ""
+            return "the record of the light witness is missing" if self.state_file.state.seen else ""
         return "" if self.record.holder == CLOSED else "the record of the light witness is not closed yet"
 
 

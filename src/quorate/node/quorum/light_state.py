@@ -15,7 +15,7 @@ from quorate.runtime.disk_work import DiskWork
 TIMEOUT_S: Final = 5.0
 
 
-class LightNote(Value, frozen=True, kw_only=True):
+class LightState(Value, frozen=True, kw_only=True):
     """This node's persistent state for the light witness.
 
     `kind` and `path` locate the witness. `seen` is the highest generation of its record that this node has seen.
@@ -34,7 +34,7 @@ class LightNote(Value, frozen=True, kw_only=True):
     According to its own data, this node's member may then be the only voter."""
 
 
-class LightNoteFile:
+class LightStateFile:
     """Keeps this node's light witness state on disk.
 
     The state is written before any action that depends on it. If the write fails, the methods raise OSError or
@@ -50,39 +50,39 @@ class LightNoteFile:
         self._path = path
         self._disk = DiskWork(f"the disk of {path}", TIMEOUT_S)
         try:
-            self.note = decode(path.read_bytes(), LightNote, str(path))
+            self.state = decode(path.read_bytes(), LightState, str(path))
         except FileNotFoundError:
-            self.note = LightNote()
+            self.state = LightState()
 
-    async def at(self, kind: str, path: str) -> None:
+    async def select_witness(self, kind: str, path: str) -> None:
         """Select the light witness at `path`, and discard the state of any other witness."""
-        if (self.note.kind, self.note.path) != (kind, path):
-            await self._write(LightNote(kind=kind, path=path))
+        if (self.state.kind, self.state.path) != (kind, path):
+            await self._write(LightState(kind=kind, path=path))
 
-    async def note_generation(self, generation: int) -> None:
+    async def record_generation(self, generation: int) -> None:
         """Record that this node has read or written a record of this generation."""
-        if generation > self.note.seen:
-            await self._write(replace(self.note, seen=generation))
+        if generation > self.state.seen:
+            await self._write(replace(self.state, seen=generation))
 
-    async def note_swap(self, *, alone: bool) -> None:
+    async def record_swap(self, *, alone: bool) -> None:
         """Record whether this node swaps the light witness's record to continue alone.
 
         `alone` is saved as True before such a record is written. It becomes False only after a record has revoked this
         right.
         """
-        if alone != self.note.alone:
-            await self._write(replace(self.note, alone=alone))
+        if alone != self.state.alone:
+            await self._write(replace(self.state, alone=alone))
 
-    async def note_member(self, member: int) -> None:
+    async def record_member(self, member: int) -> None:
         """Record the ID that this node's member reports."""
-        if member != self.note.member:
-            await self._write(replace(self.note, member=member))
+        if member != self.state.member:
+            await self._write(replace(self.state, member=member))
 
-    async def note_removal(self, member: int) -> None:
+    async def record_removal(self, member: int) -> None:
         """Record which member is about to lose its vote, or 0 once the vote is removed."""
-        if member != self.note.removing:
-            await self._write(replace(self.note, removing=member))
+        if member != self.state.removing:
+            await self._write(replace(self.state, removing=member))
 
-    async def _write(self, note: LightNote) -> None:
-        await self._disk.run(lambda: write_file(self._path, encode(note)))
-        self.note = note
+    async def _write(self, state: LightState) -> None:
+        await self._disk.run(lambda: write_file(self._path, encode(state)))
+        self.state = state

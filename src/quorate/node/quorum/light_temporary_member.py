@@ -22,7 +22,7 @@ from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import etcd_binary, member_name, member_settings
-from quorate.node.etcd.temporary_member import listed_by, peer_list, temporary_member_certificate
+from quorate.node.etcd.temporary_member import fetch_members, peer_list, temporary_member_certificate
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 from quorate.wire import sentinel_channel as channel
@@ -42,7 +42,7 @@ class LightTemporaryMember:
         self._stopped = False
 
     @property
-    def nothing_runs(self) -> bool:
+    def is_stopped(self) -> bool:
         """True if no temporary member runs, and its address has been removed from this machine."""
         processes = self._context.processes
         return self._stopped and self.replaced_node is None and bool(processes) and PROCESS not in processes
@@ -50,11 +50,11 @@ class LightTemporaryMember:
     async def start(self, other: NodeSpec) -> str:
         """Start a temporary member in place of the other node's member. Return why that failed, or "".
 
-        If this method raises, call `stop` until `nothing_runs` is True, and start again.
+        If this method raises, call `stop` until `is_stopped` is True, and start again.
         """
         context = self._context
         own = context.own_spec()
-        members = await listed_by(context.file_paths, own, (own.peer_url, other.peer_url), LISTED_TIMEOUT_S)
+        members = await fetch_members(context.file_paths, own, (own.peer_url, other.peer_url), LISTED_TIMEOUT_S)
         if not members:
             return "this node's etcd member does not list both voters"
         self._stopped = False
@@ -70,14 +70,14 @@ class LightTemporaryMember:
             new=False,
         )
         settings = replace(settings, peers_from_anywhere=True)
-        self._address(other, owned=True)
-        line = command(settings, etcd_binary(context.settings.etcd), context.installed_etcd)
-        context.send_to_sentinel(channel.RunProcess(PROCESS, line))
+        self._set_address(other, owned=True)
+        argv = command(settings, etcd_binary(context.settings.etcd), context.installed_etcd)
+        context.send_to_sentinel(channel.RunProcess(PROCESS, argv))
         self.replaced_node, self.since = other, boot_time_s()
         return ""
 
     async def stop(self) -> None:
-        """Stop the temporary member. Call this repeatedly until `nothing_runs` is True.
+        """Stop the temporary member. Call this repeatedly until `is_stopped` is True.
 
         Its directory and address are removed once the sentinel has reported that the process has exited.
         """
@@ -88,7 +88,7 @@ class LightTemporaryMember:
         if self._directory.exists():
             for spec in context.nodes():
                 if spec.node != context.node:
-                    self._address(spec, owned=False)
+                    self._set_address(spec, owned=False)
         await in_thread(shutil.rmtree, self._directory, ignore_errors=True)
         self.replaced_node, self._stopped = None, True
 
@@ -96,7 +96,7 @@ class LightTemporaryMember:
         shutil.rmtree(self._directory, ignore_errors=True)
         self._directory.mkdir(parents=True, mode=0o700)
 
-    def _address(self, spec: NodeSpec, *, owned: bool) -> None:
+    def _set_address(self, spec: NodeSpec, *, owned: bool) -> None:
         """Add the other node's fabric address to the loopback interface of this machine, or remove it.
 
         If many nodes run on one machine, the address always exists, and nothing is changed.

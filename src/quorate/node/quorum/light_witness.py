@@ -35,7 +35,7 @@ from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.quorum.light_config import light_kind
 from quorate.node.quorum.light_members import LightMembers, MemberPair
-from quorate.node.quorum.light_record import LightAccess
+from quorate.node.quorum.light_record import LightWitnessClient
 from quorate.node.quorum.light_temporary_member import LightTemporaryMember
 from quorate.ports.light_witness import WitnessLost
 from quorate.ports.store import StoreError
@@ -45,7 +45,7 @@ from quorate.runtime.disk_work import DiskNotResponding
 VOTE_REMOVAL_TIMEOUT_S: Final = 10.0
 """Seconds to wait until the other node has removed this node's vote. etcd may need 5 s to remove a vote."""
 CHECK_INTERVAL_S: Final = 1.0
-CHECK_OFTEN_S: Final = 0.2
+FAST_INTERVAL_S: Final = 0.2
 START_GRACE_S: Final = 3.0
 """The grace period after startup in which nodes that start together find each other."""
 NO_GROUPS_DELAY_S: Final = 1.5
@@ -74,7 +74,7 @@ class LightWitnessTask:
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
-        self._access = LightAccess(context)
+        self._access = LightWitnessClient(context)
         self._members = LightMembers(context)
         self._temporary_member = LightTemporaryMember(context)
         self._why = ""
@@ -87,7 +87,7 @@ class LightWitnessTask:
 
     # ---------------------------------------------------------------- public interface
 
-    def record_open(self) -> str:
+    def why_record_open(self) -> str:
         """Return why the light witness's record is not closed, which delays some changes of votes.
 
         Return "" if it is closed, or if the cluster has no light witness.
@@ -96,7 +96,7 @@ class LightWitnessTask:
             self._context.quorum_spec.model != "light_witness" and all_stopped_using_witness(self._context.view)
         ):
             return ""
-        return self._access.is_open()
+        return self._access.why_not_closed()
 
     def problem(self) -> Problem | None:
         """Return why this node does not continue alone, or None if etcd has a leader."""
@@ -138,7 +138,7 @@ class LightWitnessTask:
             log.warning("light witness", detail=f"the record could not be read before the start: {problem}")
             return False
         sole = not any(spec.votes for spec in self._context.nodes() if spec.node != self._context.node)
-        if self._access.names_another() and (sole or self._access.note_file.note.alone):
+        if self._access.names_another() and (sole or self._access.state_file.state.alone):
             detail = "the etcd member is not started: only this node votes, but the record names the other node"
             log.warning("light witness", detail=detail)
             self.has_forbidden_start = True
@@ -153,7 +153,7 @@ class LightWitnessTask:
                 try:
                     pause_s = await self._step()
                 except EXPECTED_ERRORS as problem:
-                    pause_s = CHECK_OFTEN_S
+                    pause_s = FAST_INTERVAL_S
                     self._set_reason(f"the last attempt failed: {problem}")
                 await asyncio.sleep(pause_s)
         finally:
@@ -166,47 +166,47 @@ class LightWitnessTask:
 
     async def _step(self) -> float:
         await (
-            self._context.saved_cluster_file.settled()
+            self._context.saved_cluster_file.flush()
         )  # after a restart, this node must know the witness that it has used
         spec, temporary_member = self._context.quorum_spec, self._temporary_member
         kind = light_kind(spec)
-        if not temporary_member.nothing_runs and (temporary_member.replaced_node is None or kind is None):
+        if not temporary_member.is_stopped and (temporary_member.replaced_node is None or kind is None):
             await temporary_member.stop()  # left by a previous daemon, or still exiting
-            return CHECK_OFTEN_S
+            return FAST_INTERVAL_S
         if kind is None:
             self._access.close()
             self._why = ""
             return CHECK_INTERVAL_S
         await self._access.open(kind, spec.path)
         await self._access.read()
-        pair = await self._members.read_pair(self._access.note_file)
+        pair = await self._members.read_pair(self._access.state_file)
         now = boot_time_s()
-        self._has_no_leader = pair is None or not pair.leads
+        self._has_no_leader = pair is None or not pair.has_leader
         if pair is None:
             self._set_reason("this node's etcd member does not respond")
             await self._report("")
-            return CHECK_OFTEN_S if self._context.own_spec().votes else CHECK_INTERVAL_S
-        self._led_at = max(self._led_at, now) if pair.leads else self._led_at
+            return FAST_INTERVAL_S if self._context.own_spec().votes else CHECK_INTERVAL_S
+        self._led_at = max(self._led_at, now) if pair.has_leader else self._led_at
         if pair.spec is not None and self._context.hears(pair.spec.node):
             self._heard_at = max(self._heard_at, now)
         if temporary_member.replaced_node is not None:
             await self._check_temporary_member(pair, now)
-            return CHECK_OFTEN_S
+            return FAST_INTERVAL_S
         settled = await self._act(pair, now)
         await self._report(f"{pair.own.id:x}" if pair.own is not None else "")
         is_reported = (
             self._last_report is not None and self._context.view.quorum_status(self._context.node) == self._last_report
         )
-        return CHECK_INTERVAL_S if settled and is_reported else CHECK_OFTEN_S
+        return CHECK_INTERVAL_S if settled and is_reported else FAST_INTERVAL_S
 
     async def _act(self, pair: MemberPair, now: float) -> bool:
         """Take the next step that is due. Return True if there was nothing to do and the store responds."""
-        access, note_file = self._access, self._access.note_file
-        if pair.leads and not self._context.cache_updated_at:
+        access, state_file = self._access, self._access.state_file
+        if pair.has_leader and not self._context.cache_updated_at:
             return False  # the desired record depends on the store, which has not been read yet
         witness_inputs = self._witness_inputs(pair, now)
-        if note_file.note.removing and pair.leads and pair.voters == "alone":
-            await note_file.note_removal(0)
+        if state_file.state.removing and pair.has_leader and pair.voters == "alone":
+            await state_file.record_removal(0)
         is_wanted_holder = witness_inputs.wanted == self._context.node
         if (
             may_remove_other_vote(witness_inputs)
@@ -214,10 +214,10 @@ class LightWitnessTask:
             and pair.other is not None
             and pair.spec is not None
         ):
-            await self._members.remove(pair.other, pair.spec, note_file)
+            await self._members.remove(pair.other, pair.spec, state_file)
             return False
         holder = access.record.holder if access.record is not None else CLOSED
-        needed = pair.leads and witness_inputs.wanted != CLOSED and holder in {self._context.node, CLOSED}
+        needed = pair.has_leader and witness_inputs.wanted != CLOSED and holder in {self._context.node, CLOSED}
         await self._members.write_with_both(pair, self._build_status(f"{pair.ids[0]:x}"), needed=needed)
         step = light_witness_step(
             witness_inputs, WaitingTimes(self._context.timings.suspicion_s, NO_GROUPS_DELAY_S), access.won_record
@@ -225,17 +225,17 @@ class LightWitnessTask:
         match step:
             case ReplaceRecord(holder=wanted):
                 back_to_both = wanted == BOTH and (
-                    note_file.note.removing in pair.ids or not self._temporary_member.nothing_runs
+                    state_file.state.removing in pair.ids or not self._temporary_member.is_stopped
                 )
                 if not back_to_both:
-                    await access.swap(wanted, alone=not pair.leads)
+                    await access.swap(wanted, alone=not pair.has_leader)
             case ContinueAlone() if pair.spec is not None:
                 await self.start_temporary_member(pair.spec)
             case Blocked(why=why):
                 self._set_reason(access.problem or why)
             case ContinueAlone() | None:
                 self._why = ""
-        return pair.leads and step is None
+        return pair.has_leader and step is None
 
     async def start_temporary_member(self, other: NodeSpec) -> None:
         """Start a temporary member in place of the other node's member, and log the outcome."""
@@ -248,25 +248,25 @@ class LightWitnessTask:
     async def _check_temporary_member(self, pair: MemberPair, now: float) -> None:
         access, temporary_member = self._access, self._temporary_member
         named = access.record is None or not access.reached or access.record.holder == self._context.node
-        too_long = now > temporary_member.since + ELECTION_TIMEOUT_S and not pair.leads
+        too_long = now > temporary_member.since + ELECTION_TIMEOUT_S and not pair.has_leader
         if pair.other is None or pair.spec is None or not named or too_long:
             access.won_record = None
             await temporary_member.stop()
-        elif pair.leads:
-            await self._members.remove(pair.other, pair.spec, access.note_file)
+        elif pair.has_leader:
+            await self._members.remove(pair.other, pair.spec, access.state_file)
 
     # ---------------------------------------------------------------- decision inputs
 
     def _witness_inputs(self, pair: MemberPair, now: float) -> WitnessInputs:
         context, access = self._context, self._access
         other = pair.spec.node if pair.spec is not None else 0
-        begun = bool(pair.ids[1]) and access.note_file.note.removing == pair.ids[1]
+        begun = bool(pair.ids[1]) and access.state_file.state.removing == pair.ids[1]
         return WitnessInputs(
             node=context.node,
             record=access.record,
-            seen=access.note_file.note.seen,
+            seen=access.state_file.state.seen,
             reached=access.reached,
-            leads=pair.leads,
+            leads=pair.has_leader,
             silent_s=self._silent_s(now),
             head_start=not other or has_head_start(context.view, context.node, other),
             voters=pair.voters,
@@ -274,7 +274,7 @@ class LightWitnessTask:
             confirmed=self._members.is_confirmed(pair),
             wanted=context.node if begun else wanted_holder(context.view, context.node, other),
             coordinates=context.leads(),
-            doubt=access.doubt,
+            doubt=access.in_doubt,
         )
 
     def _silent_s(self, now: float) -> float:
@@ -298,7 +298,7 @@ class LightWitnessTask:
         known, report = context.view.authority.up().get(context.node), context.report
         if known is None or report is None or report.incarnation != known.record.incarnation:
             return None
-        lost = access.lost_record()  # report it immediately, not only when a node needs the record
+        lost = access.record_problem()  # report it immediately, not only when a node needs the record
         record_opened = access.record is not None and access.record.holder != CLOSED and not lost
         return QuorumStatus(
             incarnation=known.record.incarnation,

@@ -40,10 +40,10 @@ HAND_OVER_TIMEOUT_S: Final = 3.0
 
 Another node sees within a heartbeat that the storage is free, and starts its member in a fraction of a second.
 """
-PROGRESS_S: Final = 1.0
+PROGRESS_INTERVAL_S: Final = 1.0
 """Seconds between two requests for the log position of the quorum resource's member."""
 CONNECTION_RETRY_S: Final = 0.05
-NO_STORAGE_PAUSE_S: Final = 0.5
+IDLE_INTERVAL_S: Final = 0.5
 """Seconds between checks of the configuration while there is no quorum resource."""
 
 
@@ -62,17 +62,17 @@ class QuorumStorageConnection:
         self._writer: asyncio.StreamWriter | None = None
         self._order: StorageOrder | None = None
 
-    def order(self, order: StorageOrder) -> None:
+    def send_order(self, send_order: StorageOrder) -> None:
         """Send an order to the storage process, if it differs from the last order."""
-        if order != self._order:
-            self._order = order
+        if send_order != self._order:
+            self._order = send_order
             if self._writer is not None:
-                self._writer.write(quorum_channel.encode(order))
+                self._writer.write(quorum_channel.encode(send_order))
 
     def retire(self) -> None:
         """Notify the storage process that the cluster no longer uses the quorum storage."""
         if self._order is not None:
-            self.order(replace(self._order, mode="release", retired=True))
+            self.send_order(replace(self._order, mode="release", retired=True))
 
     async def run(self) -> None:
         """Connect to the storage process and read its status, reconnecting as needed. Never returns."""
@@ -139,7 +139,7 @@ class QuorumResourceTask:
                 await self._poll_progress()
                 self._woken.clear()
                 if self._running is None and not self._context.quorum_spec.kind:
-                    await self._context.rest(NO_STORAGE_PAUSE_S)
+                    await self._context.wait_for_next_check(IDLE_INTERVAL_S)
                     continue
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(self._context.timings.heartbeat_s):
@@ -221,7 +221,7 @@ class QuorumResourceTask:
             alone_for_s=now - self._alone_since,
             timings=context.timings,
         )
-        self.connection.order(self._order(spec, own, mode))
+        self.connection.send_order(self._order(spec, own, mode))
 
     def _stop_storage_process(self) -> None:
         """Stop the storage process as soon as it has released the storage that the cluster no longer uses."""
@@ -328,7 +328,7 @@ class QuorumResourceTask:
         context = self._context
         if not self.storage_status.runs or boot_time_s() < self._progress_at:
             return
-        self._progress_at = boot_time_s() + PROGRESS_S
+        self._progress_at = boot_time_s() + PROGRESS_INTERVAL_S
         try:
             status = await context.etcd_client.status(self._member_url(), timeout_s=context.timings.heartbeat_s)
         except EtcdError:

@@ -49,13 +49,13 @@ from quorate.runtime.threads import in_thread
 from quorate.wire.lease_page import BadLeasePage, LeaseReader
 from quorate.wire.quorum_channel import DATA_DIRECTORY, StatusChanges, StorageOrder
 
-NOTE_INTERVAL_S: Final = 5.0
+SAVE_INTERVAL_S: Final = 5.0
 """Seconds between saves of the newest log position to this node's disk.
 
 Rolled-back storage is detected even if the saved position is a few seconds old."""
 MEMBER_TIMEOUT_S: Final = 3.0
 """Seconds between SIGTERM and SIGKILL for the member."""
-OVER_WITH_A_CLAIM: Final = frozenset({"quorum_storage_empty", "quorum_disk_not_mounted"})
+RESOLVED_BY_CLAIM: Final = frozenset({"quorum_storage_empty", "quorum_disk_not_mounted"})
 """The problems that are resolved once another node of the cluster has claimed the storage."""
 
 
@@ -82,7 +82,7 @@ class QuorumMember:
 
     async def start(self, argv: tuple[str, ...], directory: Path, descriptors: tuple[int, ...]) -> None:
         """Start the member's process. It inherits `descriptors`, and is killed when the storage process exits."""
-        command = [word.replace(DATA_DIRECTORY, str(directory)) for word in argv]
+        command = [argument.replace(DATA_DIRECTORY, str(directory)) for argument in argv]
         self._started_at, self.name = boot_time_s(), directory.name
         self._process = await start_owned(command, etcd_environment(), descriptors=descriptors)
         self._watch = start_task(self._wait(self._process), "quorum member")
@@ -102,7 +102,7 @@ class QuorumMember:
         self._on_exit()
 
 
-class StorageNote(Value, frozen=True, kw_only=True):
+class StorageState(Value, frozen=True, kw_only=True):
     """The newest log position that this node has seen on the quorum storage at `path`."""
 
     path: str = ""
@@ -129,9 +129,9 @@ class QuorumStorageProcess:
         self._claims: dict[tuple[str, int, str, int], Claim] = {}
         self._stopping = False
         self._woken = asyncio.Event()
-        self._note = self._read_note()
+        self._state = self._load_state()
         self._next_note_at = 0.0
-        self._one_write = asyncio.Lock()
+        self._write_lock = asyncio.Lock()
         self._has_data: bool | None = None
         """True if the storage had the member's data at the last check. None if that is unknown."""
         self._checked_member = ""
@@ -185,10 +185,10 @@ class QuorumStorageProcess:
             self._storage_control.mode = (
                 "release" if self._stopping or not (same or self._order is order) else order.mode
             )
-        if self._order is order and (self._note.path != order.path or not order.known):
+        if self._order is order and (self._state.path != order.path or not order.known):
             # If the cluster has no member on this storage, it may be a new directory with the name of a previous
             # storage.
-            self._note = StorageNote(path=order.path)
+            self._state = StorageState(path=order.path)
 
     def _open(self, order: StorageOrder) -> None:
         timings = PROFILES[order.profile]
@@ -196,10 +196,10 @@ class QuorumStorageProcess:
         timeout_s = timings.lease_s - 2 * timings.heartbeat_s
         self._storage = open_storage(order.kind, Path(order.path), timeout_s=timeout_s)
         try:
-            falls = self._storage.lock_ends_with_holder
+            ends_with_holder = self._storage.lock_ends_with_holder
         except OSError:
-            falls = False
-        self._storage_control = StorageControl(timings, lock_ends_with_holder=falls)
+            ends_with_holder = False
+        self._storage_control = StorageControl(timings, lock_ends_with_holder=ends_with_holder)
 
     # ---------------------------------------------------------------- the loop
 
@@ -262,17 +262,17 @@ class QuorumStorageProcess:
                 "check that this node can reach the storage; the cluster works as long as a majority votes without it",
             )
             return
-        storage_control.on_claim_read(self._sight(seen), boot_time_s())
+        storage_control.on_claim_read(self._claim_status(seen), boot_time_s())
         claim = seen.claim
         if claim is not None:
-            self._note_progress(claim.progress)
+            self._record_progress(claim.progress)
         storage_status = self._server.storage_status
         self._update_status(reached=True, holder=claim.node if claim is not None and not seen.yielded else 0)
-        over = storage_status.code in OVER_WITH_A_CLAIM and claim is not None
+        over = storage_status.code in RESOLVED_BY_CLAIM and claim is not None
         if over or storage_status.code == "quorum_storage_lost":
             self._update_status(code="", problem="", remedy="")
 
-    def _sight(self, seen: Evidence) -> ClaimStatus:
+    def _claim_status(self, seen: Evidence) -> ClaimStatus:
         claim = seen.claim
         key = (claim.cluster, claim.node, claim.start, claim.renewal) if claim is not None else None
         self._claims = {key: claim} if key is not None and claim is not None else {}
@@ -281,7 +281,7 @@ class QuorumStorageProcess:
     async def _claim(self, storage_control: StorageControl, order: StorageOrder, still: Claim | None) -> None:
         assert self._storage is not None
         sent_at = boot_time_s()
-        newest = Progress(self._note.term, self._note.index)
+        newest = Progress(self._state.term, self._state.index)
         try:
             self._control = await self._storage.claim(
                 order.cluster, order.node, unchanged_claim=still, newest=newest, known=order.known
@@ -313,7 +313,7 @@ class QuorumStorageProcess:
             self._report_loss(lost)
             return
         storage_control.on_renewed(sent_at)
-        self._note_progress(self._control.claim.progress)
+        self._record_progress(self._control.claim.progress)
 
     def _data_in_doubt(self, storage_control: StorageControl, order: StorageOrder) -> bool:
         """Return True if the storage must be checked for the member's data.
@@ -391,15 +391,15 @@ class QuorumStorageProcess:
     # ---------------------------------------------------------------- the member
 
     def _may_create(self, order: StorageOrder) -> bool:
-        return order.may_create and self._note.created != order.member
+        return order.may_create and self._state.created != order.member
 
     async def _start(self, storage_control: StorageControl, order: StorageOrder) -> None:
         assert self._control is not None
         directory = Path(self._control.data_dir) / order.member
         if not self._has_data:
-            self._note = replace(self._note, created=order.member)
+            self._state = replace(self._state, created=order.member)
             try:
-                await self._write_note()
+                await self._save_state()
             except OSError as problem:
                 self._forget_check()
                 storage_control.ended(boot_time_s(), after_s=0.0)
@@ -447,23 +447,23 @@ class QuorumStorageProcess:
 
     # ---------------------------------------------------------------- saved log position
 
-    def _note_progress(self, progress: Progress) -> None:
-        if (progress.term, progress.index) <= (self._note.term, self._note.index):
+    def _record_progress(self, progress: Progress) -> None:
+        if (progress.term, progress.index) <= (self._state.term, self._state.index):
             return
-        self._note = replace(self._note, term=progress.term, index=progress.index)
+        self._state = replace(self._state, term=progress.term, index=progress.index)
         if boot_time_s() >= self._next_note_at:
-            self._next_note_at = boot_time_s() + NOTE_INTERVAL_S
-            if not self._one_write.locked():  # a slow disk must not delay the renewal of the claim
-                _ = start_task(self._write_note(), "note of the progress", raises=OSError)
+            self._next_note_at = boot_time_s() + SAVE_INTERVAL_S
+            if not self._write_lock.locked():  # a slow disk must not delay the renewal of the claim
+                _ = start_task(self._save_state(), "note of the progress", raises=OSError)
 
-    async def _write_note(self) -> None:
-        async with self._one_write:
-            await in_thread(write_file, self._file_paths.quorum_seen, encode(self._note))
+    async def _save_state(self) -> None:
+        async with self._write_lock:
+            await in_thread(write_file, self._file_paths.quorum_seen, encode(self._state))
 
-    def _read_note(self) -> StorageNote:
+    def _load_state(self) -> StorageState:
         with contextlib.suppress(OSError, CorruptData):
-            return decode(self._file_paths.quorum_seen.read_bytes(), StorageNote, str(self._file_paths.quorum_seen))
-        return StorageNote()
+            return decode(self._file_paths.quorum_seen.read_bytes(), StorageState, str(self._file_paths.quorum_seen))
+        return StorageState()
 
 
 def _log(text: str) -> None:

@@ -14,13 +14,13 @@ from quorate.wire.quorum_channel import StorageOrder, StorageProcessStatus
 
 
 class QuorumStorageServer:
-    """Receives the daemon's orders and sends the storage process's status. `heard` is called after each order."""
+    """Receives the daemon's orders and sends the storage process's status. `on_order` is called after each order."""
 
-    def __init__(self, path: Path, heard: Callable[[], None]) -> None:
+    def __init__(self, path: Path, on_order: Callable[[], None]) -> None:
         self.order: StorageOrder | None = None
         self.storage_status = StorageProcessStatus()
         self._path = path
-        self._heard = heard
+        self._on_order = on_order
         self._writers: set[asyncio.StreamWriter] = set()
         self._server: asyncio.Server | None = None
 
@@ -59,7 +59,7 @@ class QuorumStorageServer:
         try:
             while line := await reader.readline():
                 self.order = decode(line, StorageOrder)
-                self._heard()
+                self._on_order()
         except (OSError, ValueError):
             pass  # the daemon reconnects
         finally:

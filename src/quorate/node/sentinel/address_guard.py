@@ -24,10 +24,10 @@ TABLE: Final = "quorate"
 class SentinelAddressGuard:
     """Controls the address guard for the sentinel. There is none without root, or if the settings disable it."""
 
-    def __init__(self, handles: HandleRegistry, *, wanted: bool) -> None:
+    def __init__(self, handles: HandleRegistry, *, enabled: bool) -> None:
         self._handles = handles
         self._guard: AddressGuard | None = None
-        if not wanted or os.geteuid() != 0:
+        if not enabled or os.geteuid() != 0:
             return
         try:
             guard = AddressGuard(TABLE)

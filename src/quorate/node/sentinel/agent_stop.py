@@ -22,25 +22,25 @@ from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
 
 NAME: Final = "agent-stop"
-FIRST_PAUSE_S: Final = 1.0
-LONGEST_PAUSE_S: Final = 30.0
+MIN_BACKOFF_S: Final = 1.0
+MAX_BACKOFF_S: Final = 30.0
 """The maximum of the exponential backoff after a failed attempt."""
 
 
-class AgentStop:
+class AgentStopper:
     """Runs one agent-stopping process at a time, and remembers which agents it has stopped."""
 
     def __init__(self, file_paths: FilePaths) -> None:
         self.children = Children(file_paths.log, lambda _: None, self._on_exit)
         self._paths = file_paths
         self._stopping = self._stopped = frozenset[str]()
-        self._next_at, self._pause_s = 0.0, FIRST_PAUSE_S
+        self._next_at, self._pause_s = 0.0, MIN_BACKOFF_S
 
     def has_stopped(self, resource: str) -> bool:
         """Return True if the agent of this resource has stopped it since the last call of `forget`."""
-        if (child := self.children.table.get(NAME)) is not None and child.handle >= 0:
+        if (child := self.children.table.get(NAME)) is not None and child.pidfd >= 0:
             poll = select.poll()
-            poll.register(child.handle, select.POLLIN)
+            poll.register(child.pidfd, select.POLLIN)
             if poll.poll(0):
                 self.children.reap(NAME, boot_time_s())
         return resource in self._stopped
@@ -53,14 +53,14 @@ class AgentStop:
     def begin(self, resources: Iterable[str]) -> None:
         """Start stopping these resources in this order. All their processes must have exited."""
         paths, left = self._paths, [resource for resource in resources if resource not in self._stopped]
-        self._stopping, self._next_at = frozenset(left), boot_time_s() + FIRST_PAUSE_S
+        self._stopping, self._next_at = frozenset(left), boot_time_s() + MIN_BACKOFF_S
         argv = (
             *python_module("quorate.resource_host", "--name", NAME, "--socket", str(paths.hosts / f"{NAME}.sock")),
             *("--lease", "-", "--holdings", "-", "--secret-keys", str(paths.secret_keys)),
-            *("--start-notes", str(paths.start_notes), "--stop", *left),
+            *("--start-notes", str(paths.start_markers), "--stop", *left),
         )
         self.children.table.clear()
-        self.children.keep(NAME, argv, boot_time_s())
+        self.children.keep_running(NAME, argv, boot_time_s())
 
     def _on_exit(self, _: Child, status: int) -> None:
         if status == 0:
@@ -71,7 +71,7 @@ class AgentStop:
                 f"a resource does not stop; see {self._paths.log / NAME}.log. This node tries again in "
                 f"{self._pause_s:g} s. It joins the cluster only after a successful stop, or after a reboot"
             )
-            self._next_at, self._pause_s = boot_time_s() + self._pause_s, min(2 * self._pause_s, LONGEST_PAUSE_S)
+            self._next_at, self._pause_s = boot_time_s() + self._pause_s, min(2 * self._pause_s, MAX_BACKOFF_S)
 
     def forget(self, *, has_hosts: bool) -> None:
         """Forget all stops, because resources may start again. `has_hosts` is True if their resource hosts survive."""
@@ -79,4 +79,4 @@ class AgentStop:
         for resource in () if has_hosts else self._stopped:
             marker_path(self._paths.hosts, resource).unlink(missing_ok=True)  # the next host need not stop it again
         self._stopping = self._stopped = frozenset()
-        self._next_at, self._pause_s = 0.0, FIRST_PAUSE_S
+        self._next_at, self._pause_s = 0.0, MIN_BACKOFF_S

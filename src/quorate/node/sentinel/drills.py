@@ -34,7 +34,7 @@ class DrillRunner:
         self._ends_at = 0.0
         self._remove_filter()
 
-    def carry_out(self, drill: CarryOutDrill, peers: Collection[str], now: float) -> None:
+    def execute(self, drill: CarryOutDrill, peers: Collection[str], now: float) -> None:
         """Inject the failure. `peers` are all addresses of the other nodes."""
         match drill.kind:
             case "crash":
@@ -42,8 +42,8 @@ class DrillRunner:
                 for handle, resource in list(self._handles.resources.items()):
                     if resource == drill.resource and isinstance(handle, ProcessHandle):
                         with contextlib.suppress(OSError):
-                            if (handle := terminate_handle(handle)) >= 0:
-                                os.close(handle)
+                            if (pidfd := terminate_handle(handle)) >= 0:
+                                os.close(pidfd)
             case "isolate":
                 duration_ms = min(max(drill.duration_ms, 1), MAX_ISOLATION_MS)
                 log(f"drill: this node is isolated from the other nodes for {duration_ms} ms")
@@ -71,9 +71,7 @@ class DrillRunner:
                 isolation.remove()
 
 
-def addresses_of_others(
-    node: int, addresses: Mapping[int, Mapping[str, str]], fabric: Mapping[int, str]
-) -> frozenset[str]:
+def peer_addresses(node: int, addresses: Mapping[int, Mapping[str, str]], fabric: Mapping[int, str]) -> frozenset[str]:
     """Return all addresses of the nodes other than `node`."""
     found = {address for other, known in addresses.items() if other != node for address in known.values()}
     return frozenset(found | {address for other, address in fabric.items() if other != node and address})

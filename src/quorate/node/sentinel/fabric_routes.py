@@ -71,13 +71,13 @@ class FabricRoutes:
         if self._routes is None or not fabric:
             return None
         for network in self.choice.candidates(node, tuple(addresses), working, large_packet_networks, now):
-            way = f"route to node {node} over {network}"
+            label = f"route to node {node} over {network}"
             try:
                 self._routes.set_route(fabric, addresses[network], self._own)
             except OSError as problem:
-                self._problem_log.report(way, problem)
+                self._problem_log.report(label, problem)
                 continue
-            self._problem_log.clear(way)
+            self._problem_log.clear(label)
             self.choice.record_route(node, network)
             return network
         return None

@@ -29,7 +29,7 @@ from quorate.core.authority.messages import GroupLimit
 from quorate.files import control_groups
 from quorate.files.unit_permissions import allow_start, forbid_start, permission_path
 from quorate.node.hardening import log
-from quorate.node.sentinel.holdings import HandleRegistry, close_handle, in_termination_order
+from quorate.node.sentinel.holdings import HandleRegistry, close_and_reap, in_termination_order
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.holdings import (
     AddressHandle,
@@ -40,11 +40,11 @@ from quorate.wire.holdings import (
 )
 from quorate.wire.lease_page import LeaseWriter, address_lifetime_s
 
-FREEZES: Final = "the lease expired; frozen groups"
+FREEZE_LOG_PREFIX: Final = "the lease expired; frozen groups"
 """The prefix of the log line about a suspension."""
-CHECK_S: Final = 0.01
+CHECK_INTERVAL_S: Final = 0.01
 """Seconds between checks that everything is frozen or dead."""
-SEARCH_S: Final = 1.0
+SCAN_INTERVAL_S: Final = 1.0
 """Seconds between scans for processes that have left the frozen cgroup."""
 FEW_ADDRESSES: Final = 50
 """Up to this many addresses, removing them is faster than having the address guard block them."""
@@ -83,7 +83,7 @@ class Freezer:
         self._is_settled = False
         self._check_at = self._search_at = 0.0
 
-    def learn(self, groups: Iterable[GroupLimit]) -> None:
+    def set_groups(self, groups: Iterable[GroupLimit]) -> None:
         """Set the resources of each group that may run on this node."""
         self._resources_of = {one.group: one.resources for one in groups}
 
@@ -116,7 +116,7 @@ class Freezer:
             routes = static_routes() if addresses else []
             if routes is None:
                 log(f"more than {MAX_ROUTES} routes cannot be saved in time, so groups with an address are killed")
-                self._give_up(addresses)
+                self._exclude(addresses)
             if len(addresses) <= FEW_ADDRESSES or not block_addresses():
                 self._remove_addresses()
         self._remove_addresses()
@@ -124,7 +124,7 @@ class Freezer:
         self._lost_routes = [route for route in routes or () if route not in left]
         self._terminate_others(self._handles.held)
         self._is_settled, self._check_at = False, 0.0
-        log(f"{FREEZES}: {len(self._kept)}; all other groups are killed")
+        log(f"{FREEZE_LOG_PREFIX}: {len(self._kept)}; all other groups are killed")
 
     def keep_only(self, groups: frozenset[str]) -> None:
         """Start killing all frozen groups except these."""
@@ -137,33 +137,37 @@ class Freezer:
         """Report once everything is frozen or dead, and from then on verify that it stays so."""
         if not self.is_frozen or now < self._check_at:
             return
-        self._check_at = now + (CHECK_S if self._kept or not self._is_settled else SEARCH_S)  # nothing else could run
+        self._check_at = now + (
+            CHECK_INTERVAL_S if self._kept or not self._is_settled else SCAN_INTERVAL_S
+        )  # nothing else could run
         directories = [self._group, *map(_directory_of, self._frozen_units)]
         if thawed := next(filter(control_groups.is_thawed, directories), None):
             raise CannotSuspend(f"somebody has thawed {thawed}")
         if self._is_settled:
             if now >= self._search_at:
-                self._search_at = now + SEARCH_S
+                self._search_at = now + SCAN_INTERVAL_S
                 self._require_nothing_outside(set(control_groups.processes_in(self._group)))
             return
-        self._terminate_others([held for held, handle in list(self._terminating.items()) if self._is_due(held, handle)])
+        self._terminate_others(
+            [held for held, descriptor in list(self._terminating.items()) if self._is_due(held, descriptor)]
+        )
         if self._terminating or not all(map(control_groups.is_frozen, directories)):
             return
         self._stop_programs()  # a resource host may have acted until it was frozen
         self._remove_addresses()
         self._terminate_others(self._handles.held)
         if not self._terminating and all(control_groups.is_frozen(_directory_of(held)) for held in self._frozen_units):
-            self._is_settled, self._search_at = True, now + SEARCH_S
+            self._is_settled, self._search_at = True, now + SCAN_INTERVAL_S
             self._on_settled(frozenset(self._kept))
 
     def _stop_programs(self) -> None:
         """Freeze the units of the suspended groups, and kill the programs of all others."""
         inside = set(control_groups.processes_in(self._group))
         self._require_nothing_outside(inside)
-        self._give_up([held for held in self._of_kept() if not self._freeze(held, inside)])
+        self._exclude([held for held in self._kept_handles() if not self._freeze(held, inside)])
         self._terminate_others([held for held in self._handles.held if isinstance(held, _PROGRAMS)])
 
-    def _give_up(self, handles: Iterable[Holding]) -> None:
+    def _exclude(self, handles: Iterable[Holding]) -> None:
         """Exclude the groups of these handles from the suspension."""
         resources = {self._handles.resources.get(held) for held in handles}
         self._kept = {group: own for group, own in self._kept.items() if resources.isdisjoint(own)}
@@ -202,25 +206,25 @@ class Freezer:
             with contextlib.closing(RouteSocket()) as route:
                 self._removed.update(held for held in addresses if route.delete_address(_on_interface(held)))
 
-    def _of_kept(self) -> list[Holding]:
+    def _kept_handles(self) -> list[Holding]:
         kept = {resource for resources in self._kept.values() for resource in resources}
         return [held for held in self._handles.held if self._handles.resources.get(held) in kept]
 
     def _terminate_others(self, handles: Iterable[Holding]) -> None:
         """Start terminating those of these handles that do not stay frozen."""
-        kept = set(self._of_kept())
+        kept = set(self._kept_handles())
         for held in in_termination_order(handles):
             if held not in kept and held not in self._terminating and not isinstance(held, AddressHandle):
-                handle = self._handles.terminate(held)
-                if handle >= 0:
-                    self._terminating[held] = handle
+                descriptor = self._handles.terminate(held)
+                if descriptor >= 0:
+                    self._terminating[held] = descriptor
 
-    def _is_due(self, held: Holding, handle: int) -> bool:
+    def _is_due(self, held: Holding, descriptor: int) -> bool:
         poll = select.poll()
-        poll.register(handle, select.POLLIN)
+        poll.register(descriptor, select.POLLIN)
         if not poll.poll(0):
             return False
-        close_handle(self._terminating.pop(held))
+        close_and_reap(self._terminating.pop(held))
         return True
 
     # ---------------------------------------------------------------- resuming
@@ -232,7 +236,7 @@ class Freezer:
         """
         assert self._frozen_at is not None
         self._handles.forget_stops(has_hosts=True)
-        kept = self._of_kept()
+        kept = self._kept_handles()
         with kernel.kill_deadline(by):
             lifetime_s = math.ceil(address_lifetime_s(by - boot_time_s()))
             with contextlib.closing(RouteSocket()) as route:
@@ -259,8 +263,8 @@ class Freezer:
         self._forget()
 
     def _forget(self) -> None:
-        for handle in self._terminating.values():
-            os.close(handle)
+        for descriptor in self._terminating.values():
+            os.close(descriptor)
         self._frozen_at, self._kept, self._terminating = None, {}, {}
         self._removed, self._frozen_units, self._forbidden = set(), set(), set()
 

@@ -23,7 +23,7 @@ from quorate.node.sentinel.processes import ChildState
 from quorate.wire import heartbeat as frames
 from quorate.wire import sentinel_channel as channel
 
-SOCKETS_LIMIT: Final = 250
+MAX_SOCKETS: Final = 250
 """The maximum number of sockets handed over. The kernel passes at most 253 in one message.
 
 The peers of any further sockets reconnect and report everything again."""
@@ -79,7 +79,7 @@ class HandOver:
         return tuple(one for one in (self.lock, self.service, *heartbeats, *self.hosts) if one >= 0)
 
 
-def renumbered(state: HandOver, numbers: Mapping[int, int], request: str, stand_in: int) -> HandOver:
+def remap_descriptors(state: HandOver, numbers: Mapping[int, int], request: str, stand_in: int) -> HandOver:
     """Return the state with its descriptors mapped through `numbers`. Unmapped descriptors are dropped."""
     return replace(
         state,

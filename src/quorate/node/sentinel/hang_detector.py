@@ -36,23 +36,23 @@ class HangDetector:
         """The process's total CPU wait at the first measurement of the current silence."""
         self._waited_s = 0.0
 
-    def started(self, now: float) -> None:
+    def on_start(self, now: float) -> None:
         """Start monitoring a new daemon process, which has not shown progress yet."""
-        self._begin(now)
+        self._reset(now)
         self._timeout_s = START_TIMEOUT_S
 
-    def progress(self, now: float) -> None:
+    def on_progress(self, now: float) -> None:
         """Record that the daemon has shown progress."""
         if self._timeout_s is not None:
-            self._begin(now)
+            self._reset(now)
             self._timeout_s = self.hang_limit_s
 
-    def stalled(self, now: float) -> None:
+    def on_stall(self, now: float) -> None:
         """Reset the timer after the sentinel itself stalled, as on a frozen machine.
 
         The daemon may have worked meanwhile, so silence during the stall proves nothing.
         """
-        self._begin(now)
+        self._reset(now)
 
     def stop_watching(self) -> None:
         """Stop monitoring the daemon until its next start, because it has exited or is being killed."""
@@ -79,7 +79,7 @@ class HangDetector:
             return self._since + SILENT_FRACTION * self.hang_limit_s
         return self._since + self._timeout_s + self._waited_s
 
-    def silent_s(self, now: float) -> float | None:
+    def detect_hang(self, now: float) -> float | None:
         """Return how long the daemon has been silent if it hangs, otherwise None.
 
         A hang is reported only once. After that, the process counts as dead.
@@ -89,5 +89,5 @@ class HangDetector:
         self.stop_watching()
         return now - self._since
 
-    def _begin(self, now: float) -> None:
+    def _reset(self, now: float) -> None:
         self._since, self._wait_before_s, self._waited_s = now, None, 0.0

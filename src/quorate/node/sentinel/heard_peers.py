@@ -10,7 +10,7 @@ from quorate.core.network.sessions import CLAIM_KEPT_S
 from quorate.node.sentinel.heartbeat_exchange import HeartbeatExchange
 
 
-def heard_peers(
+def summarize_peers(
     links: PeerMonitor, lease: Lease, exchange: HeartbeatExchange, paces: PeerTimings, now: float
 ) -> tuple[Heard, ...]:
     """Return what this node knows of each peer from its heartbeats and acknowledgements."""

@@ -36,8 +36,8 @@ from quorate.wire import probe_permit
 DATAGRAMS_PER_STEP: Final = 256
 """The maximum number of datagrams read in one step, so that a flood cannot starve the loop's timers."""
 KEY_BYTES: Final = 32
-LARGEST_BYTES: Final = 65_535
-LOOPBACK_BYTES: Final = 9_000
+MAX_DATAGRAM_BYTES: Final = 65_535
+LOOPBACK_MTU: Final = 9_000
 """The MTU that is assumed for a loopback interface. Large datagrams for its real MTU, 64 KiB, would only cost time."""
 ANNOUNCEMENT_CHECK_INTERVAL_S: Final = 0.05
 _BIND_TO_DEVICE: Final = 25
@@ -112,13 +112,13 @@ class HeartbeatSockets:
         self._unrecorded_senders: dict[tuple[int, str], tuple[int, str]] = {}
         """For each node and network, the last session that sent from an address that is not recorded, and that address.
         """
-        self._buffer = bytearray(LARGEST_BYTES)
+        self._buffer = bytearray(MAX_DATAGRAM_BYTES)
 
     def use_keys(self, keys: bytes) -> None:
         """Load the heartbeat keys from the content of the key file."""
         self._keys = tuple(keys[at : at + KEY_BYTES] for at in range(0, len(keys), KEY_BYTES))
 
-    def learn(self, addresses: dict[int, dict[str, str]]) -> None:
+    def set_addresses(self, addresses: dict[int, dict[str, str]]) -> None:
         """Set the addresses of all nodes. Open sockets for this node's new addresses, and close obsolete ones."""
         self.addresses = addresses
         self._peers = {node: self._addresses_to(node) for node in addresses if node != self._node}
@@ -174,14 +174,14 @@ class HeartbeatSockets:
         )
 
     def take_over(self, previous: Iterable[HeartbeatSocket]) -> None:
-        """Adopt the sockets from before a re-exec. Call this before the first `learn`."""
+        """Adopt the sockets from before a re-exec. Call this before the first `set_addresses`."""
         for one in previous:
             self._use(
                 one.recorded, _BoundSocket(socket.socket(fileno=one.descriptor), one.device, one.size, one.address)
             )
 
     @property
-    def misses_socket(self) -> bool:
+    def lacks_socket(self) -> bool:
         """True if a recorded address of this node has no socket of its own."""
         own = self.addresses.get(self._node, {}).values()
         return any(address not in self._bound or self._bound[address].address != address for address in own)
@@ -238,7 +238,7 @@ class HeartbeatSockets:
             except OSError:
                 return
             datagram = bytes(memoryview(self._buffer)[:size])
-            frame = self._unsealed(datagram)
+            frame = self._authenticate(datagram)
             if frame is None:
                 if reply := probe_permit.reply_to(datagram, self._keys):
                     with contextlib.suppress(OSError):
@@ -248,10 +248,10 @@ class HeartbeatSockets:
             # If this machine also has the address of another node, a datagram to that node comes back to this machine.
             # Ignore such a datagram, because no other node has sent it.
             if network and frame.message.sender.node != self._node:
-                self._note_unrecorded_sender(network, frame, source[0])
+                self._remember_sender(network, frame, source[0])
                 self._receive(network, frame)
 
-    def _unsealed(self, datagram: bytes) -> frames.Frame | None:
+    def _authenticate(self, datagram: bytes) -> frames.Frame | None:
         """Authenticate a datagram and return its frame, or None if no heartbeat key matches.
 
         There are several heartbeat keys only during a key replacement.
@@ -261,7 +261,7 @@ class HeartbeatSockets:
                 return frames.unseal(datagram, key)
         return None
 
-    def _note_unrecorded_sender(self, network: str, frame: frames.Frame, source: str) -> None:
+    def _remember_sender(self, network: str, frame: frames.Frame, source: str) -> None:
         """Remember a sender that does not use its recorded address, so that `send` also replies to the one it used."""
         node = frame.message.sender.node
         if source != self._peers.get(node, {}).get(network):
@@ -317,7 +317,7 @@ def _device(own: OwnAddress | None, address: str) -> tuple[str, int]:
     link = own.link if own is not None else None
     if link is None or not link.mtu:
         return "", frames.FRAME_LIMIT_BYTES
-    mtu = LOOPBACK_BYTES if link.loopback else min(link.mtu, LARGEST_BYTES)
+    mtu = LOOPBACK_MTU if link.loopback else min(link.mtu, MAX_DATAGRAM_BYTES)
     return link.name if link.has_neighbours else "", mtu - headers
 
 

@@ -31,7 +31,7 @@ from quorate.adapters.replicated_disks import take_down_in_child
 from quorate.files.control_groups import destroy_cgroup
 from quorate.files.unit_permissions import forbid_start, kill_and_forbid, stop_list_path
 from quorate.node.hardening import log
-from quorate.node.sentinel.agent_stop import AgentStop
+from quorate.node.sentinel.agent_stop import AgentStopper
 from quorate.runtime.own_programs import python_module
 from quorate.runtime.process_setup import quorate_environment
 from quorate.wire.holdings import (
@@ -53,7 +53,7 @@ from quorate.wire.holdings import (
 class HandleRegistry:
     """The list of the handles that resources currently use, and of the node incarnation that started them."""
 
-    def __init__(self, path: Path, boot_id: str, agents: AgentStop | None = None) -> None:
+    def __init__(self, path: Path, boot_id: str, agents: AgentStopper | None = None) -> None:
         """Load the list that a previous sentinel left.
 
         After a reboot, none of its processes or addresses exists, but its incarnation is still needed. Without
@@ -68,7 +68,7 @@ class HandleRegistry:
         self.held: dict[Holding, str] = {}
         self.resources: dict[Holding, str] = {}
         """The ID of the resource that uses each handle, as far as this sentinel knows."""
-        self._waits = self._is_outdated = False
+        self._batching = self._dirty = False
         self._read()
 
     def _read(self) -> None:
@@ -94,17 +94,17 @@ class HandleRegistry:
             self._try_write()
 
     @contextlib.contextmanager
-    def written_once(self) -> Iterator[None]:
+    def batch_writes(self) -> Iterator[None]:
         """Defer writing the list to the end of the block, because hundreds of addresses can come online together.
 
         Raises OSError if the list cannot be written.
         """
-        self._waits = True
+        self._batching = True
         try:
             yield
         finally:
-            self._waits = False
-        if self._is_outdated:
+            self._batching = False
+        if self._dirty:
             self._write()
 
     def add(self, handle: Holding, host: str, resource: str = "") -> None:
@@ -162,8 +162,8 @@ class HandleRegistry:
             log(f"the list of what resources use cannot be written: {problem}")
 
     def _write(self) -> None:
-        self._is_outdated = self._waits
-        if self._waits:
+        self._dirty = self._batching
+        if self._batching:
             return
         items = ",".join([_entry(one, host, self.resources.get(one, "")) for one, host in self.held.items()])
         head = json.dumps({"boot_id": self._boot_id, "incarnation": self.incarnation})
@@ -174,10 +174,10 @@ class HandleRegistry:
 
 def _still_runs(handle: Holding) -> bool:
     """Kill a handle's processes. Return True if one is left, which could redo what `stop` has undone."""
-    handle = terminate_handle(handle) if isinstance(handle, ProcessHandle | CgroupHandle) else -1
-    if handle >= 0:
-        os.close(handle)
-    return handle >= 0
+    descriptor = terminate_handle(handle) if isinstance(handle, ProcessHandle | CgroupHandle) else -1
+    if descriptor >= 0:
+        os.close(descriptor)
+    return descriptor >= 0
 
 
 @functools.lru_cache(maxsize=2048)
@@ -254,33 +254,33 @@ def _terminate_unit(handle: UnitHandle) -> int:
 
 def _kill_process(handle: ProcessHandle) -> int:
     try:
-        handle = os.pidfd_open(handle.pid)
+        descriptor = os.pidfd_open(handle.pid)
     except OSError as problem:
         if problem.errno in NO_SUCH_PROCESS:
             return -1
         raise
     try:
         poll = select.poll()
-        poll.register(handle, select.POLLIN)
+        poll.register(descriptor, select.POLLIN)
         # A readable pidfd means that the whole process has exited, but has not been reaped yet.
         if poll.poll(0) or start_time_ticks(handle.pid) != handle.start_time_ticks:
-            os.close(handle)
+            os.close(descriptor)
             return -1
-        signal.pidfd_send_signal(handle, signal.SIGKILL)  # noqa: TID251 - a registered process
+        signal.pidfd_send_signal(descriptor, signal.SIGKILL)  # noqa: TID251 - a registered process
     except (ProcessLookupError, FileNotFoundError):
-        os.close(handle)
+        os.close(descriptor)
         return -1
     except OSError:
-        os.close(handle)
+        os.close(descriptor)
         raise
-    return handle
+    return descriptor
 
 
-def close_handle(handle: int) -> None:
+def close_and_reap(descriptor: int) -> None:
     """Close a descriptor from `terminate_handle` that has become readable, and reap its process if it is a child."""
     with contextlib.suppress(OSError):  # most descriptors do not belong to children of the sentinel
-        os.waitid(os.P_PIDFD, handle, os.WEXITED | os.WNOHANG)
-    os.close(handle)
+        os.waitid(os.P_PIDFD, descriptor, os.WEXITED | os.WNOHANG)
+    os.close(descriptor)
 
 
 def boot_id(path: Path) -> str:

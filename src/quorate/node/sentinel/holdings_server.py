@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.node.hardening import log
-from quorate.node.sentinel.holdings import HandleRegistry, close_handle, in_termination_order, terminate_handle
+from quorate.node.sentinel.holdings import HandleRegistry, close_and_reap, in_termination_order, terminate_handle
 from quorate.node.sentinel.processes import HOST_PREFIX, Children
 from quorate.node.sentinel.service_connection import listen
 from quorate.runtime.clock import boot_time_s
@@ -26,7 +26,7 @@ LEFTOVERS_TIMEOUT_S: Final = 2.0
 LEFTOVERS_RETRY_S: Final = 1.0
 
 
-def _process_of(connection: socket.socket) -> int:
+def _peer_pid(connection: socket.socket) -> int:
     """Return the PID of the connection's peer."""
     return int.from_bytes(connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)[:4], sys.byteorder)
 
@@ -38,7 +38,7 @@ class LeftoversRemain(Exception):
 class HandlesServer:
     """Registers the processes and addresses of one node's resources, and terminates them.
 
-    `held` returns True if resource hosts may start something. `ended` is called when all processes and addresses of an
+    `held` returns True if resource hosts may start something. `on_all_ended` is called when all processes and addresses of an
     incarnation are certainly gone. `host_of` returns the name of the resource host with a given PID, or "": a renamed
     host does not know its current name.
     """
@@ -47,17 +47,17 @@ class HandlesServer:
         self,
         handles: HandleRegistry,
         selector: selectors.BaseSelector,
-        held: Callable[[], bool],
-        ended: Callable[[str], None],
+        lease_is_valid: Callable[[], bool],
+        on_all_ended: Callable[[str], None],
         host_of: Callable[[int], str] = lambda _: "",
     ) -> None:
         self.handles = handles
         self._selector = selector
-        self._lease_is_valid = held
-        self._on_all_ended = ended
+        self._lease_is_valid = lease_is_valid
+        self._on_all_ended = on_all_ended
         self._host_of = host_of
         self._connections: dict[socket.socket, messages.LineSplitter] = {}
-        self._pending_handles: dict[str, set[int]] = {}
+        self._pending_descriptors: dict[str, set[int]] = {}
         self._terminating: set[Holding] = set()
         """The handles that a dead resource host left behind and that are being terminated."""
 
@@ -72,7 +72,7 @@ class HandlesServer:
 
         Return None while a message is incomplete or something is being terminated, because that cannot be handed over.
         """
-        if self._pending_handles or self._terminating:
+        if self._pending_descriptors or self._terminating:
             return None
         if any(splitter.is_incomplete for splitter in self._connections.values()):
             return None
@@ -85,7 +85,7 @@ class HandlesServer:
     def _read(self, connection: socket.socket, splitter: messages.LineSplitter) -> None:
         try:
             data = connection.recv(1 << 16)
-            if responses := self._respond_to_all(splitter.feed(data), _process_of(connection)) if data else []:
+            if responses := self._respond_to_all(splitter.feed(data), _peer_pid(connection)) if data else []:
                 connection.sendall(b"".join(map(messages.encode, responses)))
         except (OSError, messages.BadHandleMessage):
             data = b""
@@ -97,7 +97,7 @@ class HandlesServer:
     def _respond_to_all(self, received: list[messages.HoldingMessage], process: int) -> list[messages.Answer]:
         """Respond to all requests that arrived together, and write the list of handles only once."""
         try:
-            with self.handles.written_once():
+            with self.handles.batch_writes():
                 return [response for message in received if (response := self._respond(message, process)) is not None]
         except OSError as problem:
             requests = [message for message in received if isinstance(message, messages.Register | messages.Release)]
@@ -146,13 +146,13 @@ class HandlesServer:
         deadline = boot_time_s() + LEFTOVERS_TIMEOUT_S
         while ending := self._start_terminating_leftovers():
             with selectors.DefaultSelector() as poll:
-                for handle in ending:
-                    poll.register(handle, selectors.EVENT_READ)
+                for descriptor in ending:
+                    poll.register(descriptor, selectors.EVENT_READ)
                 while poll.get_map() and boot_time_s() < deadline:
                     for key, _ in poll.select(deadline - boot_time_s()):
                         poll.unregister(key.fd)
-            for handle in ending:
-                close_handle(handle)
+            for descriptor in ending:
+                close_and_reap(descriptor)
             if boot_time_s() >= deadline:
                 raise LeftoversRemain(f"still in use: {', '.join(map(str, ending.values()))}")
         self.handles.clear()
@@ -163,46 +163,48 @@ class HandlesServer:
         ending: dict[int, Holding] = {}
         for held in in_termination_order(self.handles.held):
             try:
-                handle = self.handles.terminate(held)
+                descriptor = self.handles.terminate(held)
             except OSError as problem:
                 raise LeftoversRemain(f"{held} cannot be stopped: {problem}") from problem
-            if handle >= 0:
-                ending[handle] = held
+            if descriptor >= 0:
+                ending[descriptor] = held
         return ending
 
     def terminate_all(self, incarnation: str, children: Children) -> None:
-        """Terminate all processes and addresses of resources, and call `ended` when they are gone.
+        """Terminate all processes and addresses of resources, and call `on_all_ended` when they are gone.
 
         Raises OSError if one cannot be terminated and may still exist. The sentinel then exits, and the kernel kills
         its children. The next sentinel reads the same list and terminates the rest. The incarnation is never confirmed
         dead before everything is gone.
         """
-        handles = self._terminate_held()
+        descriptors = self._terminate_held()
         for name, child in children.table.items():
-            if name.startswith(HOST_PREFIX) and child.handle >= 0:
-                handles[os.dup(child.handle)] = os.close  # `children` reaps the resource host
+            if name.startswith(HOST_PREFIX) and child.pidfd >= 0:
+                descriptors[os.dup(child.pidfd)] = os.close  # `children` reaps the resource host
                 children.kill(name)
-        self._wait_for_exits(incarnation, handles)
+        self._wait_for_exits(incarnation, descriptors)
 
     def _terminate_held(self) -> dict[int, Callable[[int], None]]:
         """Start terminating everything on the list. Return the descriptors to wait on, each with its close function."""
         ordered = in_termination_order(self.handles.held)
-        return {handle: close_handle for held in ordered if (handle := self.handles.terminate(held)) >= 0}
+        return {descriptor: close_and_reap for held in ordered if (descriptor := self.handles.terminate(held)) >= 0}
 
-    def _wait_for_exits(self, incarnation: str, handles: dict[int, Callable[[int], None]]) -> None:
-        self._pending_handles[incarnation] = waiting = set(handles)
-        for handle, close in handles.items():
-            self._selector.register(handle, selectors.EVENT_READ, self._exit_handler(incarnation, handle, close))
+    def _wait_for_exits(self, incarnation: str, descriptors: dict[int, Callable[[int], None]]) -> None:
+        self._pending_descriptors[incarnation] = waiting = set(descriptors)
+        for descriptor, close in descriptors.items():
+            self._selector.register(
+                descriptor, selectors.EVENT_READ, self._exit_handler(incarnation, descriptor, close)
+            )
         if not waiting:
             self._finish_termination(incarnation)
 
-    def _exit_handler(self, incarnation: str, handle: int, close: Callable[[int], None]) -> Callable[[], None]:
+    def _exit_handler(self, incarnation: str, descriptor: int, close: Callable[[int], None]) -> Callable[[], None]:
         def on_exit() -> None:
-            self._selector.unregister(handle)
-            close(handle)
-            waiting = self._pending_handles.get(incarnation, set())
-            waiting.discard(handle)
-            if not waiting and incarnation in self._pending_handles:
+            self._selector.unregister(descriptor)
+            close(descriptor)
+            waiting = self._pending_descriptors.get(incarnation, set())
+            waiting.discard(descriptor)
+            if not waiting and incarnation in self._pending_descriptors:
                 self._wait_for_exits(
                     incarnation, self._terminate_held()
                 )  # also terminate what a resource host started while it was being killed
@@ -210,28 +212,28 @@ class HandlesServer:
         return on_exit
 
     def _finish_termination(self, incarnation: str) -> None:
-        del self._pending_handles[incarnation]
+        del self._pending_descriptors[incarnation]
         self.handles.clear()
         log(f"all programs and addresses of incarnation {incarnation} are gone")
         self._on_all_ended(incarnation)
 
     def is_clear_of(self, host: str) -> bool:
         """Return True if a dead resource host has left no process or address. Retry terminating any that remain."""
-        self.host_died(host)
+        self.on_host_exit(host)
         left = (held for held, owner in self.handles.held.items() if owner == host)
         return all(isinstance(held, OtherHandle) and not self.is_terminating for held in left)
 
     @property
     def is_terminating(self) -> bool:
         """True from `terminate_all` until everything is gone."""
-        return bool(self._pending_handles)
+        return bool(self._pending_descriptors)
 
-    def host_died(self, host: str) -> None:
+    def on_host_exit(self, host: str) -> None:
         """Terminate the processes and addresses that a dead resource host left behind.
 
         Each stays on the list until it is gone, so the sentinel never confirms too early.
         """
-        if self._pending_handles:
+        if self._pending_descriptors:
             return
         left = [
             held
@@ -244,20 +246,20 @@ class HandlesServer:
 
     def _terminate_orphan(self, held: Holding) -> None:
         try:
-            handle = terminate_handle(held)
+            descriptor = terminate_handle(held)
         except OSError as problem:
             log(f"what a resource host has left cannot be stopped: {problem}")
             return  # it stays on the list until the whole incarnation is terminated
-        if handle >= 0:
+        if descriptor >= 0:
             self._terminating.add(held)
-            self._selector.register(handle, selectors.EVENT_READ, self._removal_handler(held, handle))
+            self._selector.register(descriptor, selectors.EVENT_READ, self._removal_handler(held, descriptor))
         else:
             self.handles.remove(held)
 
-    def _removal_handler(self, held: messages.Holding, handle: int) -> Callable[[], None]:
+    def _removal_handler(self, held: messages.Holding, descriptor: int) -> Callable[[], None]:
         def on_exit() -> None:
-            self._selector.unregister(handle)
-            close_handle(handle)
+            self._selector.unregister(descriptor)
+            close_and_reap(descriptor)
             self._terminating.discard(held)
             self._terminate_orphan(held)
 

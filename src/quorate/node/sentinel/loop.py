@@ -20,7 +20,7 @@ from quorate.core.network.liveness import PeerMonitor
 from quorate.core.network.resting_peers import RestingPeers
 from quorate.core.network.sessions import PeerSessions
 from quorate.model.quorum.member_log import MemberLog
-from quorate.node.sentinel.heard_peers import heard_peers
+from quorate.node.sentinel.heard_peers import summarize_peers
 from quorate.node.sentinel.heartbeat_exchange import HeartbeatExchange
 from quorate.wire.heartbeat import Frame
 
@@ -83,7 +83,7 @@ class LoopState:
 class SentinelLoop:
     """Makes all decisions of a sentinel.
 
-    Call the method for an input, then `take` to get the outputs, then wait for the next input or until `deadline`.
+    Call the method for an input, then `take_outputs` to get the outputs, then wait for the next input or until `deadline`.
     """
 
     def __init__(
@@ -190,7 +190,7 @@ class SentinelLoop:
 
     # ---------------------------------------------------------------- inputs
 
-    def learn(self, peers: Mapping[int, tuple[str, ...]], now: float) -> None:
+    def set_peers(self, peers: Mapping[int, tuple[str, ...]], now: float) -> None:
         """Set the peers, each with the networks on which this node can reach it."""
         for node in self.peers:
             if peers.get(node) != self.peers[node]:
@@ -203,7 +203,7 @@ class SentinelLoop:
         working = self.links.alive_networks(node, now)
         return working, self.exchange.large_packet_networks(node, working)
 
-    def member_log(self, log: MemberLog | None, now: float, *, in_use: bool, led: bool) -> None:
+    def set_member_log(self, log: MemberLog | None, now: float, *, in_use: bool, led: bool) -> None:
         """Set the log position of this node's etcd member. If its state has changed, send heartbeats immediately."""
         new = (log is None) != (self.log is None) or (in_use, led) != (self.log_in_use, self.log_led)
         self.log, self.log_in_use, self.log_led = log, in_use, led
@@ -217,12 +217,12 @@ class SentinelLoop:
         match frame.message:
             case Heartbeat() as heartbeat:
                 self._receive_heartbeat(network, frame, heartbeat, now)
-            case Acknowledgement() as reply if self.exchange.acknowledgement(frame, reply, network):
-                self._acknowledged(reply, now)
+            case Acknowledgement() as reply if self.exchange.accept_acknowledgement(frame, reply, network):
+                self._on_acknowledgement(reply, now)
             case _:
                 pass
 
-    def _acknowledged(self, reply: Acknowledgement, now: float) -> None:
+    def _on_acknowledgement(self, reply: Acknowledgement, now: float) -> None:
         node = reply.sender.node
         self._acknowledged_at[node] = max(self._acknowledged_at.get(node, 0.0), reply.sent_at)
         first = self.lease.acknowledged_since(reply.sender) == 0.0
@@ -237,7 +237,7 @@ class SentinelLoop:
     def _receive_heartbeat(self, network: str, frame: Frame, heartbeat: Heartbeat, now: float) -> None:
         node = heartbeat.sender.node
         timeout_s = self.paces.of(node).suspicion_s
-        receipt = self.exchange.heartbeat(frame, heartbeat, network, now, timeout_s)
+        receipt = self.exchange.receive_heartbeat(frame, heartbeat, network, now, timeout_s)
         if receipt.needs_reply:
             own = self._heartbeat(self._serials.get(node, 0), now)
             reply = self.exchange.reply_frame(frame, network, own, refused=receipt.refused)
@@ -249,11 +249,11 @@ class SentinelLoop:
         news = self.links.record_heartbeat(heartbeat, network, frame.envelope.session, now)
         before = self.lease.order.epoch
         self.lease.learn_epoch(heartbeat)
-        self._note_newest(frame, heartbeat, now)
+        self._record_newest(frame, heartbeat, now)
         if frame.acknowledges:
             contained = self.lease.acknowledgement_in(heartbeat, frame.envelope.echo_sent_at)
             if contained is not None:
-                self._acknowledged(contained, now)
+                self._on_acknowledgement(contained, now)
         acknowledgement = None if frame.can_wait else self.lease.acknowledge(heartbeat, now)
         if acknowledgement is not None:
             reply = self.exchange.acknowledgement_frame(node, network, acknowledgement, now)
@@ -275,7 +275,7 @@ class SentinelLoop:
             if not frame.rests:
                 self._send_to((node,), now, is_regular=False)
 
-    def _note_newest(self, frame: Frame, heartbeat: Heartbeat, now: float) -> None:
+    def _record_newest(self, frame: Frame, heartbeat: Heartbeat, now: float) -> None:
         node = heartbeat.sender.node
         known = self._newest.get(node)
         if known is not None and known.boot_id == heartbeat.boot_id and heartbeat.sent_at <= known.sent_at:
@@ -284,7 +284,7 @@ class SentinelLoop:
         if node == self.lease.order.coordinator and frame.envelope.reply == 0:
             self._schedule.align_to(node, now)
 
-    def retime(self, timings: Timings, now: float, paces: PeerTimings | None = None) -> None:
+    def set_timings(self, timings: Timings, now: float, paces: PeerTimings | None = None) -> None:
         """Change the heartbeat timings. Only an `Order` changes the lease duration.
 
         Nodes learn of a change one after the other. So each pair first uses the shorter of the two heartbeat intervals
@@ -309,10 +309,10 @@ class SentinelLoop:
         self._schedule = HeartbeatSchedule(paces, now)
         self._send_heartbeats(now)
 
-    def order(self, order: Order, now: float) -> None:
+    def on_order(self, on_order: Order, now: float) -> None:
         """Apply an order from the daemon, and report back."""
         asked, up = self.lease.order.admitting, self.lease.order.up
-        self._outputs += self.lease.apply_order(order, now)
+        self._outputs += self.lease.apply_order(on_order, now)
         self.links.watch(self.lease.order.watched, now)
         current = self.lease.order
         self.exchange.sessions.recorded = dict(current.members)
@@ -320,18 +320,18 @@ class SentinelLoop:
             self._send_heartbeats(now)  # the peers then acknowledge immediately, or grant the first lease
         self._report(now)
 
-    def renewal(self, renewal: Renewal, now: float) -> None:
+    def on_renewal(self, on_renewal: Renewal, now: float) -> None:
         """Extend this node's authority, because the store has responded to a request of the daemon."""
         acting = self.lease.acting(now)
         reported_late = self._reported_at >= self._renewal_due_at()
-        self._outputs += self.lease.renew(renewal, now)
+        self._outputs += self.lease.renew(on_renewal, now)
         changes_role = acting != self.lease.acting(now)
         if changes_role:
             self._send_heartbeats(now)
         if changes_role or reported_late:
             self._report(now)
 
-    def progress(self, now: float) -> None:
+    def on_progress(self, now: float) -> None:
         """Record the daemon's progress, and report to it if the last report is older than an interval."""
         self._daemon_progress_at = now
         self.lease.record_progress(now)
@@ -352,7 +352,7 @@ class SentinelLoop:
         """
         self.lease.limits = limits
 
-    def settled(self, frozen: frozenset[str], now: float) -> None:
+    def on_settled(self, frozen: frozenset[str], now: float) -> None:
         """Record that these groups are certainly frozen, and that all other resources are terminated."""
         self._outputs += self.lease.confirm_frozen(frozen, now)
         self._report(now)
@@ -361,7 +361,7 @@ class SentinelLoop:
         """Permanently terminate all resources of the current incarnation, whether running or frozen."""
         self._outputs += self.lease.revoke(reason, now)
 
-    def stopping(self, now: float) -> None:
+    def on_daemon_stopping(self, now: float) -> None:
         """Release the coordinator role immediately, because the daemon is stopping (rule 12)."""
         self.lease.release_role()
         self._send_heartbeats(now)
@@ -410,8 +410,8 @@ class SentinelLoop:
         due_at = self._renewal_due_at()
         return due_at if self._reported_at < due_at else self._reported_at + self._quickest_s
 
-    def take(self) -> list[Output]:
-        """Return the outputs since the last call of `take`, and forget them."""
+    def take_outputs(self) -> list[Output]:
+        """Return the outputs since the last call of `take_outputs`, and forget them."""
         outputs, self._outputs = self._outputs, []
         return outputs
 
@@ -453,20 +453,20 @@ class SentinelLoop:
                     node, network, beat, now, acknowledged_at=acknowledged_at, can_wait=can_wait, rests=rests
                 )
                 self._outputs.append(Send(node, network, frame))
-                large = self.exchange.large(node, network, beat, now, rests=rests)
+                large = self.exchange.large_frame(node, network, beat, now, rests=rests)
                 if large is not None:
                     self._outputs.append(Send(node, network, large))
 
     def _heartbeat(self, serial: int, now: float) -> Heartbeat:
-        order, lease = self.lease.order, self.lease
+        on_order, lease = self.lease.order, self.lease
         heard = self.links.heard(now)
         mutual = {peer.node for peer, beat in heard.items() if self.node in beat.heard}
         return Heartbeat(
-            sender=Peer(self.node, order.incarnation),
-            epoch=order.epoch,
+            sender=Peer(self.node, on_order.incarnation),
+            epoch=on_order.epoch,
             sent_at=now,
             serial=serial,
-            up=order.up and not lease.revoked,
+            up=on_order.up and not lease.revoked,
             acting=lease.acting(now),
             heard=tuple(sorted({peer.node for peer in heard})),
             mutual=tuple(sorted(mutual)),
@@ -492,7 +492,7 @@ class SentinelLoop:
                 ended=lease.ended,
                 released_epoch=lease.released_epoch,
                 acting=lease.acting(now),
-                heard=heard_peers(self.links, self.lease, self.exchange, self.paces, now),
+                heard=summarize_peers(self.links, self.lease, self.exchange, self.paces, now),
                 silent=self.links.silent_peers(now),
                 unsettled=lease.order.unsettled,
                 watchdog_s=self.watchdog_s,

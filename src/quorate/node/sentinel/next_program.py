@@ -19,7 +19,7 @@ from collections.abc import Callable, Mapping
 from typing import Final
 
 from quorate.node.config.paths import FilePaths
-from quorate.node.hardening import harden, log, lose_priority
+from quorate.node.hardening import drop_priority, harden, log
 from quorate.node.sentinel import hand_over
 from quorate.node.sentinel.hand_over import BadHandOver, HandOver
 from quorate.node.sentinel.known_cluster import StartupConfig
@@ -29,15 +29,15 @@ from quorate.runtime.own_programs import python_module
 from quorate.wire import sentinel_channel as channel
 
 MODULE: Final = "quorate.node.sentinel.sentinel"
-CONTINUE: Final = "--continue"
+CONTINUE_OPTION: Final = "--continue"
 """The option of a re-executed sentinel. The descriptor of its socket to the stand-in follows."""
-TRY: Final = "--try"
+TRY_OPTION: Final = "--try"
 """The option for a dry run that only reads the running sentinel's state."""
 READY: Final = b"ready"
 DONE: Final = b"done"
 
 
-class NextProgram:
+class Reexecutor:
     """Saves the sentinel's state, and re-executes the sentinel when the daemon requests it.
 
     `options` are the settings of node.toml. `state` returns the current state, or None if it cannot be handed over now.
@@ -54,7 +54,7 @@ class NextProgram:
         respond: Callable[[channel.StateCopied], None],
         stand_in: Callable[[], None],
     ) -> None:
-        self.wanted: channel.ReplaceProgram | None = None
+        self.pending: channel.ReplaceProgram | None = None
         """The request to execute after the next lease renewal."""
         self._file_paths = file_paths
         self._options = options
@@ -76,26 +76,26 @@ class NextProgram:
         else:
             self._respond(channel.StateCopied())
 
-    def execute_wanted(self) -> None:
+    def execute_pending(self) -> None:
         """Re-execute this process if that was requested.
 
         This returns in the stand-in, which acts as the sentinel until the new program is ready. In the original
         process, it returns only if the exec fails.
         """
-        if self.wanted is None:
+        if self.pending is None:
             return
-        wanted, self.wanted = self.wanted, None
-        next_program = self._execute(wanted)
+        pending, self.pending = self.pending, None
+        next_program = self._execute(pending)
         harden(self._options)  # neither the stand-in nor, after a failed exec, this process has priority now
         if next_program is not None:
             self._stand_in()
             self._selector.register(
-                next_program, selectors.EVENT_READ, lambda: self._hand_over(wanted.request, next_program)
+                next_program, selectors.EVENT_READ, lambda: self._hand_over(pending.request, next_program)
             )
 
-    def _execute(self, wanted: channel.ReplaceProgram) -> socket.socket | None:
+    def _execute(self, pending: channel.ReplaceProgram) -> socket.socket | None:
         """Fork and exec. Return the socket to the new program in the stand-in, and None if the exec fails."""
-        log(f"the sentinel replaces its program by {wanted.python}")
+        log(f"the sentinel replaces its program by {pending.python}")
         own, of_next = socket.socketpair()
         was_executed, executes = os.pipe()  # exec closes the write end, which tells the stand-in to start
         # Block signals until the new program can handle them. Their default action would kill the sentinel.
@@ -113,10 +113,12 @@ class NextProgram:
                 return own
             of_next.set_inheritable(True)
             # Only the stand-in needs real-time priority. With it, the starting program would starve others.
-            lose_priority()
-            os.execv(wanted.python, [wanted.python, *python_module(MODULE, CONTINUE, str(of_next.fileno()))[1:]])  # noqa: S606
+            drop_priority()
+            os.execv(
+                pending.python, [pending.python, *python_module(MODULE, CONTINUE_OPTION, str(of_next.fileno()))[1:]]
+            )  # noqa: S606
         except OSError as problem:
-            why = f"{wanted.python} cannot be executed: {problem}"
+            why = f"{pending.python} cannot be executed: {problem}"
         os.write(executes, b"x")
         signal.pthread_sigmask(signal.SIG_SETMASK, previous)
         for descriptor in (was_executed, executes):
@@ -135,9 +137,9 @@ class NextProgram:
         state = self._state()
         if state is None:
             return
-        numbers = {descriptor: at for at, descriptor in enumerate(state.descriptors()[: hand_over.SOCKETS_LIMIT])}
+        numbers = {descriptor: at for at, descriptor in enumerate(state.descriptors()[: hand_over.MAX_SOCKETS])}
         try:
-            self._write(hand_over.renumbered(state, numbers, request, os.getpid()))
+            self._write(hand_over.remap_descriptors(state, numbers, request, os.getpid()))
             socket.send_fds(next_program, [DONE], list(numbers))
         except OSError as problem:
             log(f"the next program of the sentinel does not take over: {problem}")
@@ -164,7 +166,7 @@ def take_over(file_paths: FilePaths, descriptor: int) -> HandOver:
     """
     with socket.socket(fileno=descriptor) as stand_in:
         stand_in.sendall(READY)
-        reply, sockets, _, _ = socket.recv_fds(stand_in, len(DONE), hand_over.SOCKETS_LIMIT)
+        reply, sockets, _, _ = socket.recv_fds(stand_in, len(DONE), hand_over.MAX_SOCKETS)
     if reply != DONE:
         raise BadHandOver("the previous program has exited")
     for one in sockets:
@@ -172,10 +174,10 @@ def take_over(file_paths: FilePaths, descriptor: int) -> HandOver:
     state = read_state(file_paths)
     with contextlib.suppress(ChildProcessError):
         os.waitpid(state.stand_in, 0)
-    return hand_over.renumbered(state, dict(enumerate(sockets)), state.request, 0)
+    return hand_over.remap_descriptors(state, dict(enumerate(sockets)), state.request, 0)
 
 
-def try_state(file_paths: FilePaths, now: float) -> None:
+def dry_run_resume(file_paths: FilePaths, now: float) -> None:
     """Dry-run a resume from the saved state, to prove that this release can take over. Raise if it cannot."""
     state, known = read_state(file_paths), StartupConfig.read(file_paths)
     loop = SentinelLoop(
@@ -188,8 +190,8 @@ def try_state(file_paths: FilePaths, now: float) -> None:
         now=now,
     )
     networks = {node: tuple(addresses) for node, addresses in known.addresses.items() if node != known.node}
-    loop.learn(networks, now)
+    loop.set_peers(networks, now)
     loop.resume(state.loop, now)
     loop.tick(now)
     loop.report_now(now)
-    loop.take()
+    loop.take_outputs()

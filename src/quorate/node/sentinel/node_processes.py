@@ -24,9 +24,9 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
 from quorate.node.sentinel.hang_detector import HangDetector
 from quorate.node.sentinel.holdings_server import HandlesServer
-from quorate.node.sentinel.process_rights import ProcessRights
+from quorate.node.sentinel.process_rights import PrivilegeDropper
 from quorate.node.sentinel.processes import DAEMON, HANG_LIMIT_S, HOST_PREFIX, Child, Children, ChildState
-from quorate.node.sentinel.processor_groups import NotDivided, divide_group
+from quorate.node.sentinel.processor_groups import CgroupsUnavailable, create_node_cgroups
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
 from quorate.runtime.proxy import Proxy
@@ -59,7 +59,7 @@ class NodeProcesses:
         send: Callable[[channel.Processes], None],
     ) -> None:
         self.children = Children(
-            file_paths.log, self._started, self._on_exit, self._may_start, ProcessRights(file_paths)
+            file_paths.log, self._on_start, self._on_exit, self._may_start, PrivilegeDropper(file_paths)
         )
         self.children.proxy = Proxy(str(options.get("proxy", "")), str(options.get("no_proxy", "")))
         self._file_paths = file_paths
@@ -80,11 +80,11 @@ class NodeProcesses:
 
     # ---------------------------------------------------------------- start and stop
 
-    def divide(self) -> Path | None:
+    def create_cgroups(self) -> Path | None:
         """Create this node's cgroups. Return the one that can be frozen, or None."""
         try:
-            groups = self.children.groups = divide_group()
-        except NotDivided as why:
+            groups = self.children.groups = create_node_cgroups()
+        except CgroupsUnavailable as why:
             self.cannot_suspend = str(why)
             log(f"no group can be suspended, and the daemon and etcd have no CPU weight: {why}")
             return None
@@ -97,7 +97,7 @@ class NodeProcesses:
     def start(self, now: float) -> None:
         """Start the shared resource host and the daemon, and create the console's directory."""
         self.run_host("shared", now)
-        self.children.keep(DAEMON, DAEMON_ARGV, now, essential=True)
+        self.children.keep_running(DAEMON, DAEMON_ARGV, now, essential=True)
         if self._has_console:
             self._file_paths.console.mkdir(mode=0o700, exist_ok=True)
 
@@ -106,11 +106,11 @@ class NodeProcesses:
         if self._has_console:
             # The console starts in the directory of these sockets.
             sockets = self._file_paths.console_daemon_socket.name, self._file_paths.console_socket.name
-            self.children.keep(CONSOLE, python_module("quorate.web.server", *sockets), now)
+            self.children.keep_running(CONSOLE, python_module("quorate.web.server", *sockets), now)
 
     def run_host(self, name: str, now: float) -> None:
         """Keep a resource host with this name running."""
-        self.children.keep(f"{HOST_PREFIX}{name}", self._host_argv(name), now)
+        self.children.keep_running(f"{HOST_PREFIX}{name}", self._host_argv(name), now)
 
     def _host_argv(self, name: str) -> tuple[str, ...]:
         """Return the command line of a resource host."""
@@ -121,7 +121,7 @@ class NodeProcesses:
             *("--holdings", str(paths.handles_socket), "--guard", self._guard or "-"),
             *("--secret-keys", str(paths.secret_keys)),
             *("--heartbeat-keys", str(paths.heartbeat_key)),
-            *("--replicas", str(paths.replicas), "--start-notes", str(paths.start_notes)),
+            *("--replicas", str(paths.replicas), "--start-notes", str(paths.start_markers)),
         )
 
     def deadline(self) -> float | None:
@@ -133,7 +133,7 @@ class NodeProcesses:
         """Kill the daemon if it hangs, and start the processes that are due."""
         if self.hang_detector.needs_cpu_wait(now):
             self.hang_detector.record_cpu_wait(self._daemon_wait.total_s(now), now)
-        silent_s = self.hang_detector.silent_s(now)
+        silent_s = self.hang_detector.detect_hang(now)
         if silent_s is not None:
             log(f"{HANG_LOG_PREFIX} for {silent_s:.1f} s; it is killed and started again")
             self.children.kill(DAEMON)
@@ -151,12 +151,12 @@ class NodeProcesses:
 
     # ---------------------------------------------------------------- upgrades
 
-    def stand_in(self) -> None:
+    def become_stand_in(self) -> None:
         """Switch to stand-in mode: only signal the processes, because they are not children of this process."""
         self.is_stand_in = True
         for child in self.children.table.values():
-            if child.handle >= 0:
-                self._selector.unregister(child.handle)
+            if child.pidfd >= 0:
+                self._selector.unregister(child.pidfd)
 
     def take_over(self, previous: Iterable[ChildState], upgrade: str, now: float) -> None:
         """Adopt the processes from before a re-exec. `upgrade` is the ID of the upgrade."""
@@ -171,7 +171,7 @@ class NodeProcesses:
         """
         if DAEMON in self.children.running():
             self.children.rename(DAEMON, PREVIOUS_DAEMON, DAEMON_ARGV).replaced = True
-            self.children.keep(DAEMON, DAEMON_ARGV, now)
+            self.children.keep_running(DAEMON, DAEMON_ARGV, now)
 
     def on_daemon_connected(self, now: float) -> None:
         """Finish an upgrade, because this release's daemon has connected."""
@@ -211,11 +211,11 @@ class NodeProcesses:
 
     # ---------------------------------------------------------------- single processes
 
-    def _started(self, child: Child) -> None:
+    def _on_start(self, child: Child) -> None:
         if child.name == DAEMON:
-            self.hang_detector.started(boot_time_s())
+            self.hang_detector.on_start(boot_time_s())
             self._daemon_wait = CpuWait(child.pid)
-        self._selector.register(child.handle, selectors.EVENT_READ, lambda: self._reap(child))
+        self._selector.register(child.pidfd, selectors.EVENT_READ, lambda: self._reap(child))
         self.report()
 
     def _may_start(self, name: str) -> bool:
@@ -233,7 +233,7 @@ class NodeProcesses:
         return self._handles_server.is_clear_of(name.removeprefix(HOST_PREFIX)) and not is_frozen
 
     def _reap(self, child: Child) -> None:
-        self._selector.unregister(child.handle)
+        self._selector.unregister(child.pidfd)
         self.children.reap(child.name, boot_time_s())
 
     def _on_exit(self, child: Child, status: int) -> None:
@@ -243,5 +243,5 @@ class NodeProcesses:
         if child.name == DAEMON:
             self.hang_detector.stop_watching()
         if child.name.startswith(HOST_PREFIX):
-            self._handles_server.host_died(child.name.removeprefix(HOST_PREFIX))
+            self._handles_server.on_host_exit(child.name.removeprefix(HOST_PREFIX))
         self.report()

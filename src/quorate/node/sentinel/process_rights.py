@@ -36,11 +36,11 @@ _LINKS: Final = ("*", "*/member/*")
 """Where in etcd's data directory an administrator may have put a symlink to another disk."""
 CONSOLE_MEMORY_BYTES: Final = 512 << 20
 """The web console's RLIMIT_DATA. It normally needs a tenth of this."""
-CONSOLE_OUT_OF_MEMORY_SCORE: Final = 1000
+CONSOLE_OOM_SCORE: Final = 1000
 """The highest `oom_score_adj`: the OOM killer picks the console before any program of a resource."""
 
 
-class ProcessRights:
+class PrivilegeDropper:
     """Drops the privileges of a node's processes. Call an instance in the child, before exec."""
 
     def __init__(self, file_paths: FilePaths) -> None:
@@ -57,15 +57,15 @@ class ProcessRights:
             with _collect_refusals(refused, "it can see all files"):
                 if not mounts_are_shared():
                     raise OSError("mounts are private on this machine")
-                self._see_only((self._keys,), self._data[child.name], _paths_in(child.argv))
+                self._enter_sandbox((self._keys,), self._data[child.name], _paths_in(child.argv))
             with _collect_refusals(refused, "it keeps the capabilities of its user"):
-                _forbid(capabilities.DROPPED_FOR_ETCD)
+                _drop_capabilities(capabilities.DROPPED_FOR_ETCD)
             kernel.set_no_new_privs()
         elif child.name == "console":
             self._confine_console()
         elif child.essential:
             with _collect_refusals(refused, "it keeps the capabilities of its user"):
-                _forbid(capabilities.NEVER_NEEDED)
+                _drop_capabilities(capabilities.NEVER_NEEDED)
         # A resource host keeps all its privileges, because the resources' programs inherit them.
         if refused:
             log(f"process {child.name} has more rights than it needs: {'; '.join(refused)}")
@@ -75,7 +75,7 @@ class ProcessRights:
         user_id, group_id = console_ids()
         limit = min(one for one in (CONSOLE_MEMORY_BYTES, resource.getrlimit(resource.RLIMIT_DATA)[1]) if one >= 0)
         resource.setrlimit(resource.RLIMIT_DATA, (limit, limit))
-        Path("/proc/self/oom_score_adj").write_text(str(CONSOLE_OUT_OF_MEMORY_SCORE))
+        Path("/proc/self/oom_score_adj").write_text(str(CONSOLE_OOM_SCORE))
         kernel.set_no_new_privs()
         directory = self._console.absolute()
         if user_id != os.geteuid():
@@ -83,14 +83,14 @@ class ProcessRights:
             code = _code_directories()
             if any(map(_is_in_closed_directory, code)):  # for example, Quorate was installed below /root
                 os.umask(0o022)
-                self._see_only(code, directory, (Path(sys.executable),))
+                self._enter_sandbox(code, directory, (Path(sys.executable),))
         os.chdir(directory)  # the console finds its sockets here, regardless of the parents' permissions
         if user_id != os.geteuid():
             os.setgroups(())
             os.setresgid(group_id, group_id, group_id)
             os.setresuid(user_id, user_id, user_id)
 
-    def _see_only(self, readable: Iterable[Path], data: Path, needed: Iterable[Path]) -> None:
+    def _enter_sandbox(self, readable: Iterable[Path], data: Path, needed: Iterable[Path]) -> None:
         """Enter a mount namespace that shows only programs, the `readable` directories, and `data`.
 
         Raises OSError if the kernel refuses. The process then sees the same files as before.
@@ -130,7 +130,7 @@ def _collect_refusals(refused: list[str], effect: str) -> Iterator[None]:
 
 def _paths_in(argv: Iterable[str]) -> list[Path]:
     """Return the existing paths that a command line names."""
-    values = (word.partition("=")[2] if word.startswith("--") else word for word in argv)
+    values = (argument.partition("=")[2] if argument.startswith("--") else argument for argument in argv)
     return [path for path in map(Path, values) if path.is_absolute() and path.exists()]
 
 
@@ -149,7 +149,7 @@ def _is_in_closed_directory(path: Path) -> bool:
     return any(not directory.stat().st_mode & stat.S_IXOTH for directory in (*path.parents, *path.resolve().parents))
 
 
-def _forbid(numbers: Iterable[int]) -> None:
+def _drop_capabilities(numbers: Iterable[int]) -> None:
     last = int(Path("/proc/sys/kernel/cap_last_cap").read_text())
     kernel.drop_bounding_capabilities(number for number in numbers if number <= last)
 

@@ -21,7 +21,7 @@ from quorate.adapters.process import kernel
 from quorate.adapters.process.proc import state_of
 from quorate.files.growing_logs import MAX_LOG_BYTES, rotated_log
 from quorate.node.hardening import log
-from quorate.node.sentinel.processor_groups import NodeGroups, join_group
+from quorate.node.sentinel.processor_groups import NodeCgroups, join_cgroup
 from quorate.runtime.process_setup import (
     TOOLS_CGROUP,
     daemon_environment,
@@ -38,19 +38,19 @@ _LIBC = ctypes.CDLL(None, use_errno=True)
 STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT)
 DAEMON: Final = "service"
 HOST_PREFIX: Final = "host-"
-PAUSE_FIRST_S: Final = 0.05
+MIN_BACKOFF_S: Final = 0.05
 MAX_BACKOFF_S: Final = 5.0
 STEADY_S: Final = 10.0
 """Seconds after which a running child counts as recovered, which resets its backoff."""
 
 START_DELAY_S: Final = 0.02
-START_AGAIN_S: Final = 0.5
+START_RETRY_S: Final = 0.5
 HANG_LIMIT_S: Final = 10.0
 """Seconds after which a process is killed if it is stopped by SIGSTOP or ignores a request to exit.
 
 A resource type's code can make its host ignore signals."""
 
-USUAL_TIMER_SLACK_US: Final = 50
+DEFAULT_TIMER_SLACK_US: Final = 50
 """The timer slack of an ordinary process. Children of a real-time process would otherwise have none."""
 ETCD_TIMER_SLACK_US: Final = 1000
 """The timer slack of etcd. Without it, a thread of a busy etcd wakes every 20 microseconds (decision 0205)."""
@@ -72,10 +72,10 @@ class Child:
     essential: bool = False
     """True if the node cannot work without this process. It gets CPU priority, and the OOM killer picks it late."""
     pid: int = 0
-    handle: int = -1
+    pidfd: int = -1
     started_at: float = 0.0
     start_at: float | None = None
-    pause_s: float = 0.0
+    backoff_s: float = 0.0
     stopping: bool = False
     """True if the process was told to exit."""
     replaced: bool = False
@@ -119,13 +119,13 @@ class Children:
         self._on_exit = on_exit
         self._may_start = may_start
         self._confine = confine
-        self.groups: NodeGroups | None = None
+        self.groups: NodeCgroups | None = None
         """The cgroups for the children. With None, they stay in the sentinel's cgroup."""
         self.proxy = Proxy()
         self.table: dict[str, Child] = {}
         self._hanging_since: dict[tuple[str, int], float] = {}
 
-    def keep(self, name: str, argv: tuple[str, ...], now: float, *, essential: bool = False) -> None:
+    def keep_running(self, name: str, argv: tuple[str, ...], now: float, *, essential: bool = False) -> None:
         """Keep a process with this name running. Idempotent."""
         child = self.table.get(name)
         if child is not None and child.argv == argv and not child.stopping:
@@ -163,7 +163,7 @@ class Children:
                 one.name, one.argv, one.essential, stopping=one.stopping, replaced=one.replaced
             )
             if one.pid:
-                child.pid, child.handle, child.started_at = one.pid, os.pidfd_open(one.pid), one.started_at
+                child.pid, child.pidfd, child.started_at = one.pid, os.pidfd_open(one.pid), one.started_at
                 self._on_started(child)
             else:
                 child.start_at = now
@@ -184,7 +184,7 @@ class Children:
         child.essential = True
         raise_priority(child.pid)
         if self.groups is not None:
-            join_group(self.groups.node, child.pid)
+            join_cgroup(self.groups.node, child.pid)
 
     def stop(self, name: str, number: int = signal.SIGTERM) -> None:
         """Send a signal to stop the process, and do not restart it."""
@@ -196,9 +196,9 @@ class Children:
     def kill(self, name: str, number: int = signal.SIGKILL) -> None:
         """Send a signal to the process. If it exits, it is restarted, unless `stop` was called for it."""
         child = self.table.get(name)
-        if child is not None and child.handle >= 0:
+        if child is not None and child.pidfd >= 0:
             try:
-                signal.pidfd_send_signal(child.handle, number)  # noqa: TID251 - its own child
+                signal.pidfd_send_signal(child.pidfd, number)  # noqa: TID251 - its own child
             except ProcessLookupError:
                 return
 
@@ -222,13 +222,13 @@ class Children:
         """Reap an exited child and schedule its restart. Call this when its pidfd becomes readable."""
         child = self.table[name]
         _, status = os.waitpid(child.pid, 0)
-        os.close(child.handle)
-        child.pid, child.handle = 0, -1
+        os.close(child.pidfd)
+        child.pid, child.pidfd = 0, -1
         if not child.stopping and not child.replaced:
             steady = now - child.started_at >= STEADY_S
-            child.pause_s = 0.0 if steady or child.pause_s == 0.0 else min(child.pause_s * 2, MAX_BACKOFF_S)
-            child.start_at = now + child.pause_s
-            child.pause_s = child.pause_s or PAUSE_FIRST_S
+            child.backoff_s = 0.0 if steady or child.backoff_s == 0.0 else min(child.backoff_s * 2, MAX_BACKOFF_S)
+            child.start_at = now + child.backoff_s
+            child.backoff_s = child.backoff_s or MIN_BACKOFF_S
         self._on_exit(child, status)
 
     def hanging(self, now: float) -> list[str]:
@@ -256,21 +256,21 @@ class Children:
             pid = os.fork()
         except OSError as problem:  # fork fails for now; the existing processes must keep running
             log(f"process {child.name} cannot be started: {problem}; the sentinel tries again")
-            child.start_at = now + START_AGAIN_S
+            child.start_at = now + START_RETRY_S
             signal.pthread_sigmask(signal.SIG_SETMASK, blocked)
             return
         if pid == 0:
             self._run_program(child, path, parent)
         signal.pthread_sigmask(signal.SIG_SETMASK, blocked)
         try:
-            handle = os.pidfd_open(pid)
+            pidfd = os.pidfd_open(pid)
         except OSError as problem:
             log(f"process {child.name} cannot be watched: {problem}; it is killed and started again")
             os.kill(pid, signal.SIGKILL)  # noqa: TID251 - its own child
             os.waitpid(pid, 0)
-            child.start_at = now + START_AGAIN_S
+            child.start_at = now + START_RETRY_S
             return
-        child.pid, child.handle, child.started_at = pid, handle, now
+        child.pid, child.pidfd, child.started_at = pid, pidfd, now
         self._on_started(child)
 
     def _environment(self, name: str) -> dict[str, str]:
@@ -301,9 +301,9 @@ class Children:
             else:
                 reset_priority()
                 if self.groups is not None:
-                    join_group(self.groups.hosts if child.name.startswith(HOST_PREFIX) else self.groups.tools)
+                    join_cgroup(self.groups.hosts if child.name.startswith(HOST_PREFIX) else self.groups.tools)
             with contextlib.suppress(OSError):  # without it, the process merely uses more CPU time
-                kernel.set_timer_slack(ETCD_TIMER_SLACK_US if child.name == "etcd" else USUAL_TIMER_SLACK_US)
+                kernel.set_timer_slack(ETCD_TIMER_SLACK_US if child.name == "etcd" else DEFAULT_TIMER_SLACK_US)
             self._confine(child)
             die_with_parent(parent)  # the kernel clears the parent-death signal when the user changes
             os.execve(child.argv[0], list(child.argv), self._environment(child.name))  # noqa: S606

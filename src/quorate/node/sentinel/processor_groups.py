@@ -34,12 +34,12 @@ _LIMITING: Final = ("memory", "pids")
 """The cgroup controllers that limit a single program's memory and number of processes."""
 
 
-class NotDivided(Exception):
+class CgroupsUnavailable(Exception):
     """The node's cgroups could not be created, so all its processes share one. The message says why."""
 
 
 @dataclass(frozen=True, slots=True)
-class NodeGroups:
+class NodeCgroups:
     """The cgroups of one node, below its delegated cgroup."""
 
     top: Path
@@ -70,43 +70,43 @@ class NodeGroups:
         return (self.node / "cpu.weight").exists()
 
 
-def divide_group() -> NodeGroups:
+def create_node_cgroups() -> NodeCgroups:
     """Create this node's cgroups, and move the sentinel into the one with the highest weight.
 
     The sentinel must be alone in its current cgroup. After a re-exec, the existing cgroups are reused. Raises
-    NotDivided.
+    CgroupsUnavailable.
     """
     if not (name := cgroup_of()):
-        raise NotDivided("this kernel does not have cgroup v2")
+        raise CgroupsUnavailable("this kernel does not have cgroup v2")
     own = cgroup_directory(name)
-    if own.name == NODE and NodeGroups(own.parent).hosts.is_dir():
-        return NodeGroups(own.parent)
+    if own.name == NODE and NodeCgroups(own.parent).hosts.is_dir():
+        return NodeCgroups(own.parent)
     if not is_delegated(own):
-        raise NotDivided(f"the cgroup {own} is not delegated to this node")
-    groups = NodeGroups(own)
+        raise CgroupsUnavailable(f"the cgroup {own} is not delegated to this node")
+    groups = NodeCgroups(own)
     try:
         offered = (own / "cgroup.controllers").read_text().split()
         if (own / "cgroup.procs").read_text().split() != [str(os.getpid())]:
-            raise NotDivided(f"the cgroup {own} also has other processes")
+            raise CgroupsUnavailable(f"the cgroup {own} also has other processes")
         for group in (groups.node, groups.resources, groups.hosts, groups.tools):
             group.mkdir(exist_ok=True)
         (groups.node / "cgroup.procs").write_text("0")
-        _switch_on(own, [controller for controller in ("cpu", *_LIMITING) if controller in offered])
-        _switch_on(groups.resources, [controller for controller in _LIMITING if controller in offered])
+        _enable_controllers(own, [controller for controller in ("cpu", *_LIMITING) if controller in offered])
+        _enable_controllers(groups.resources, [controller for controller in _LIMITING if controller in offered])
         if groups.has_weights:
             (groups.node / "cpu.weight").write_text(str(NODE_WEIGHT))
             (groups.resources / "cpu.weight").write_text(str(RESOURCES_WEIGHT))
     except OSError as problem:
-        raise NotDivided(f"the cgroup {own} cannot be divided: {problem.strerror}") from problem
+        raise CgroupsUnavailable(f"the cgroup {own} cannot be divided: {problem.strerror}") from problem
     return groups
 
 
-def join_group(group: Path, process: int = 0) -> None:
+def join_cgroup(group: Path, process: int = 0) -> None:
     """Move a process (by default this one) into the cgroup `group`. Do nothing if that no longer exists."""
     with contextlib.suppress(OSError):
         (group / "cgroup.procs").write_text(str(process))
 
 
-def _switch_on(group: Path, controllers: Sequence[str]) -> None:
+def _enable_controllers(group: Path, controllers: Sequence[str]) -> None:
     """Enable these controllers for the children of `group`. Raises OSError."""
     (group / "cgroup.subtree_control").write_text(" ".join(f"+{controller}" for controller in controllers))

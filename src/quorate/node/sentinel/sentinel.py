@@ -29,8 +29,8 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state, archived_states
 from quorate.node.hardening import harden, lock_for_process, log
 from quorate.node.sentinel.address_guard import SentinelAddressGuard
-from quorate.node.sentinel.agent_stop import AgentStop
-from quorate.node.sentinel.drills import DrillRunner, addresses_of_others
+from quorate.node.sentinel.agent_stop import AgentStopper
+from quorate.node.sentinel.drills import DrillRunner, peer_addresses
 from quorate.node.sentinel.fabric_routes import FabricRoutes
 from quorate.node.sentinel.freezer import Freezer
 from quorate.node.sentinel.hand_over import HandOver, Settings, ShutdownState
@@ -39,7 +39,7 @@ from quorate.node.sentinel.holdings import HandleRegistry, boot_id
 from quorate.node.sentinel.holdings_server import HandlesServer
 from quorate.node.sentinel.known_cluster import StartupConfig
 from quorate.node.sentinel.loop import Output, Send, SentinelLoop
-from quorate.node.sentinel.next_program import CONTINUE, TRY, NextProgram, take_over, try_state
+from quorate.node.sentinel.next_program import CONTINUE_OPTION, TRY_OPTION, Reexecutor, dry_run_resume, take_over
 from quorate.node.sentinel.node_processes import NodeProcesses
 from quorate.node.sentinel.path_reports import PathReporter
 from quorate.node.sentinel.processes import STOP_SIGNALS
@@ -95,7 +95,7 @@ class Sentinel:
         file_paths.hosts.mkdir(parents=True, exist_ok=True)
         boot = boot_id(file_paths.boot_id)
         self._selector = selectors.DefaultSelector()
-        agents = AgentStop(file_paths)
+        agents = AgentStopper(file_paths)
         self._handles_server = HandlesServer(
             HandleRegistry(file_paths.handles, boot, agents),
             self._selector,
@@ -106,7 +106,7 @@ class Sentinel:
         self._watchdog = WatchdogFeeder(
             str(options.get("watchdog", "")),
             int(cast("int", options.get("watchdog_timeout_s", 5))),
-            file_paths.watchdog_note,
+            file_paths.watchdog_marker,
             boot,
             boot_time_s,
         )
@@ -118,7 +118,7 @@ class Sentinel:
         else:
             session, ended = previous.loop.session, previous.loop.lease.ended
         self._address_guard = SentinelAddressGuard(
-            self._handles_server.handles, wanted=bool(options.get("address_guard", True))
+            self._handles_server.handles, enabled=bool(options.get("address_guard", True))
         )
         self._drills = DrillRunner(self._handles_server.handles)
         self.loop = SentinelLoop(
@@ -144,7 +144,7 @@ class Sentinel:
         self._path_reporter = PathReporter(self.loop.exchange)
         self._address_announcer = AddressAnnouncer(self.loop.exchange)
         self._fabric_addresses = known.fabric_addresses
-        self._learn(known.addresses)
+        self._set_addresses(known.addresses)
         self._fabric = FabricRoutes(
             self._fabric_addresses.get(self.node, ""),
             self._network.addresses.get(self.node, {}),
@@ -167,22 +167,22 @@ class Sentinel:
             self._daemon_connection.send,
         )
         self._freezer: Freezer | None = None
-        if (frozen_group := self._processes.divide()) is not None:
+        if (frozen_group := self._processes.create_cgroups()) is not None:
             self._freezer = Freezer(
                 frozen_group,
                 self._handles_server.handles,
                 self._lease_page,
-                lambda groups: self.loop.settled(groups, boot_time_s()),
+                lambda groups: self.loop.on_settled(groups, boot_time_s()),
             )
             self._freezer.kill_all()  # a previous sentinel may have left it frozen
         agents.children.groups = self._processes.children.groups
-        self._next_program = NextProgram(
+        self._reexecutor = Reexecutor(
             file_paths,
             options,
             self._selector,
             self._state,
             self._daemon_connection.send,
-            self._processes.stand_in,
+            self._processes.become_stand_in,
         )
         self._settings: dict[type, Settings] = {}
         """The last message of each kind about the peers, their timings, and the groups."""
@@ -190,7 +190,7 @@ class Sentinel:
         self._stepped_at = boot_time_s()
         self._bind_at = self._bound_at = self._checked_at = 0.0
         self._stopping = False
-        self._stop_limit_at = 0.0
+        self._stop_deadline = 0.0
         self._kill_at = 0.0
         self._archive_suffix = ""
         """The suffix with which the state directory is archived when the sentinel exits. If empty, it is not
@@ -204,7 +204,7 @@ class Sentinel:
         writer.setblocking(False)
         signal.set_wakeup_fd(writer.fileno())
         self._wakeup = (reader, writer)
-        self._selector.register(reader, selectors.EVENT_READ, self._signalled)
+        self._selector.register(reader, selectors.EVENT_READ, self._on_signal)
         for number in STOP_SIGNALS:
             signal.signal(number, lambda *_: None)
         signal.signal(signal.SIGPIPE, signal.SIG_IGN)
@@ -224,7 +224,7 @@ class Sentinel:
         self._processes.take_over(previous.children, previous.request, now)
         self._fabric.choice.chosen.update(previous.routes)
         self.exit_status, self._archive_suffix = previous.end.exit_status, previous.end.archive_suffix
-        self._stop_limit_at = previous.end.limit_at
+        self._stop_deadline = previous.end.limit_at
         if previous.end.begun:
             self._stop_node()
         log("the sentinel has replaced its program; no lease has expired")
@@ -247,7 +247,7 @@ class Sentinel:
             hosts=hosts,
             lock=self._lock,
             routes=dict(self._fabric.choice.chosen),
-            end=ShutdownState(self._stop_limit_at, self._stopping, self.exit_status, self._archive_suffix),
+            end=ShutdownState(self._stop_deadline, self._stopping, self.exit_status, self._archive_suffix),
         )
 
     # ---------------------------------------------------------------- the loop
@@ -256,7 +256,7 @@ class Sentinel:
         """Run one iteration: wait for input, read all of it, check the timers, and execute the decisions."""
         now = boot_time_s()
         due = [self.loop.deadline()]
-        for when in (self._stop_limit_at or None, self._kill_at or None, self._processes.deadline(), self._bind_at):
+        for when in (self._stop_deadline or None, self._kill_at or None, self._processes.deadline(), self._bind_at):
             if when is not None:
                 due.append(when)
         wake_at = min(*due, (self._freezer and self._freezer.deadline()) or math.inf)
@@ -265,13 +265,13 @@ class Sentinel:
             callback()
         now = boot_time_s()
         if now - max(self._stepped_at, wake_at) > STALL_S:  # the machine can also stall while the sentinel works
-            self._processes.hang_detector.stalled(now)
+            self._processes.hang_detector.on_stall(now)
             self.loop.exchange.paths.record_stall(now)
         self._stepped_at = now
         self.loop.tick(now)
-        self._carry_out()
+        self._execute_outputs()
         self._use_freezer(None)
-        self._carry_out()
+        self._execute_outputs()
         if self._lease_renewed:
             self._lease_renewed = False
             self._replace_programs()
@@ -297,7 +297,7 @@ class Sentinel:
         if now >= self._bind_at:
             self._bind_at = now + BIND_RETRY_INTERVAL_S
             self._processes.kill_hanging(now)
-            if now >= self._bound_at + BIND_CHECK_INTERVAL_S or self._network.misses_socket or self._path_reporter.lost:
+            if now >= self._bound_at + BIND_CHECK_INTERVAL_S or self._network.lacks_socket or self._path_reporter.lost:
                 self._bound_at = now
                 self._network.bind_missing()
             self._fabric.restore(self._fabric_addresses, self._network.addresses)
@@ -307,7 +307,7 @@ class Sentinel:
         due_report = self._path_reporter.due_report(self.loop.links, now)
         if due_report is not None:
             self._daemon_connection.send(due_report)
-        if self._stop_limit_at and now >= self._stop_limit_at:
+        if self._stop_deadline and now >= self._stop_deadline:
             log(
                 "the daemon did not stop in time; the sentinel kills all programs and removes all addresses of this "
                 "node"
@@ -319,11 +319,11 @@ class Sentinel:
                 log(f"process {name} does not exit; it is killed")
                 self._processes.children.kill(name)
 
-    def _carry_out(self) -> None:
-        while outputs := self.loop.take():
-            self._carry_out_all(outputs)
+    def _execute_outputs(self) -> None:
+        while outputs := self.loop.take_outputs():
+            self._execute(outputs)
 
-    def _carry_out_all(self, outputs: list[Output]) -> None:
+    def _execute(self, outputs: list[Output]) -> None:
         for output in outputs:
             match output:
                 case Send(node=node, network=network, frame=frame):
@@ -354,8 +354,8 @@ class Sentinel:
         if self._previous is not None:
             self._previous = None
             self._processes.replace_daemon(boot_time_s())
-        elif not self._stop_limit_at and not self._stopping:
-            self._next_program.execute_wanted()
+        elif not self._stop_deadline and not self._stopping:
+            self._reexecutor.execute_pending()
             if self._processes.is_stand_in:
                 self._limit_suspension()
 
@@ -368,9 +368,9 @@ class Sentinel:
                 if moved:
                     log(f"node {node} is now reached over network {moved}")
 
-    def _learn(self, addresses: dict[int, dict[str, str]]) -> None:
-        self._network.learn(addresses)
-        self.loop.learn(self._network.peers(), boot_time_s())
+    def _set_addresses(self, addresses: dict[int, dict[str, str]]) -> None:
+        self._network.set_addresses(addresses)
+        self.loop.set_peers(self._network.peers(), boot_time_s())
         self._checked_at = 0.0
 
     # ---------------------------------------------------------------- the daemon
@@ -380,25 +380,25 @@ class Sentinel:
         self._processes.on_daemon_connected(boot_time_s())
         self._path_reporter.resend_all()
         self._checked_at = 0.0
-        if self._stop_limit_at:
+        if self._stop_deadline:
             self._daemon_connection.send(channel.StopNode())  # the previous daemon did not finish the stop
 
     def _handle_message(self, message: channel.ToSentinel | channel.ToDaemon) -> None:
         now = boot_time_s()
-        self._processes.hang_detector.progress(now)
+        self._processes.hang_detector.on_progress(now)
         match message:
             case Order():
-                self.loop.order(message, now)
+                self.loop.on_order(message, now)
             case Renewal():
-                self.loop.renewal(message, now)
+                self.loop.on_renewal(message, now)
             case channel.Progress():
-                self.loop.progress(now)
+                self.loop.on_progress(now)
             case channel.Peers():
                 self._settings[channel.Peers] = message
                 self._fabric_addresses = message.fabric
                 self._fabric.choice.metrics = message.metrics
                 self.loop.exchange.paths.history_length = message.history_length
-                self._learn(message.addresses)
+                self._set_addresses(message.addresses)
             case SuspendLimits():
                 self._settings[SuspendLimits] = message
                 self._limit_suspension()
@@ -408,9 +408,9 @@ class Sentinel:
                 by_node = {
                     node: HeartbeatTiming(beat / 1000, silence / 1000) for node, (beat, silence) in peers.items()
                 }
-                self.loop.retime(timings, now, PeerTimings(timings.pace, by_node))
+                self.loop.set_timings(timings, now, PeerTimings(timings.pace, by_node))
             case channel.MemberProgress(log=member_log, in_use=in_use, led=led):
-                self.loop.member_log(member_log, now, in_use=in_use, led=led)
+                self.loop.set_member_log(member_log, now, in_use=in_use, led=led)
             case channel.HeartbeatKeys():
                 self._network.use_keys(self.file_paths.heartbeat_key.read_bytes())
             case _:
@@ -420,7 +420,7 @@ class Sentinel:
         """Start, stop or replace this node's processes, as the daemon requests."""
         match message:
             case channel.RunProcess(name=name, argv=argv):
-                self._processes.children.keep(name, argv, now, essential=True)
+                self._processes.children.keep_running(name, argv, now, essential=True)
             case channel.RunHost(name=name):
                 self._processes.run_host(name, now)
             case channel.RunConsole():
@@ -428,12 +428,12 @@ class Sentinel:
             case channel.RestartProcess(name=name):
                 self._processes.children.kill(name)
             case channel.CopyState():
-                self._next_program.save_state()
+                self._reexecutor.save_state()
             case channel.ReplaceProgram():
-                self._next_program.wanted = message
+                self._reexecutor.pending = message
             case channel.CarryOutDrill():
-                others = addresses_of_others(self.node, self._network.addresses, self._fabric_addresses)
-                self._drills.carry_out(message, others, now)
+                others = peer_addresses(self.node, self._network.addresses, self._fabric_addresses)
+                self._drills.execute(message, others, now)
             case channel.EndProcess(name=name):
                 self._processes.children.stop(name)
             case channel.ServiceEnds(stop_node=stop_node, archive_state=suffix, restart=restart):
@@ -442,7 +442,7 @@ class Sentinel:
                 if stop_node:
                     self._stop_node()
                 else:
-                    self.loop.stopping(now)
+                    self.loop.on_daemon_stopping(now)
             case _:
                 log(f"the daemon sent {type(message).__name__}, which only the sentinel may send")
 
@@ -457,9 +457,9 @@ class Sentinel:
         if (
             isinstance(known, SuspendLimits)
             and self._freezer
-            and not (self._stop_limit_at or self._processes.is_stand_in)
+            and not (self._stop_deadline or self._processes.is_stand_in)
         ):
-            self._freezer.learn(known.groups)
+            self._freezer.set_groups(known.groups)
             self.loop.limit_suspension({one.group: one.limit_s for one in known.groups})
         else:
             self.loop.limit_suspension(None)
@@ -493,29 +493,29 @@ class Sentinel:
 
     def _on_all_terminated(self, incarnation: str) -> None:
         self.loop.on_all_terminated(incarnation, boot_time_s())
-        self._carry_out()
+        self._execute_outputs()
 
     # ---------------------------------------------------------------- stopping
 
-    def _signalled(self) -> None:
+    def _on_signal(self) -> None:
         if not {signal.SIGTERM, signal.SIGINT} & set(self._wakeup[0].recv(64)):
             return
-        if self._stop_limit_at or not self._daemon_connection.connected:
+        if self._stop_deadline or not self._daemon_connection.connected:
             self._stop_node()
         else:
             if self.loop.lease.suspension is not None:  # frozen groups cannot stop gracefully
                 self.loop.terminate(STOPPING, boot_time_s())
-            self._stop_limit_at = boot_time_s() + float(cast("float", self._options.get("shutdown_limit_s", 60.0)))
+            self._stop_deadline = boot_time_s() + float(cast("float", self._options.get("shutdown_limit_s", 60.0)))
             self._limit_suspension()
             self._daemon_connection.send(channel.StopNode())
 
     def _stop_node(self) -> None:
         """Stop all processes of the node: first the resources' programs, then the hosts, the daemon and etcd."""
         self._stopping = True
-        self._stop_limit_at = 0.0
+        self._stop_deadline = 0.0
         self._kill_at = boot_time_s() + CHILD_STOP_TIMEOUT_S
         self.loop.terminate(STOPPING, boot_time_s())
-        self._carry_out()
+        self._execute_outputs()
         for name in list(self._processes.children.table):
             self._processes.children.stop(name)
 
@@ -547,11 +547,11 @@ def _read_options(file_paths: FilePaths) -> dict[str, object]:
 def main() -> int:
     """Run the sentinel in the foreground until the node is stopped. Return the exit status.
 
-    With `CONTINUE`, resume after a re-exec. With `TRY`, only do a dry run of that.
+    With `CONTINUE_OPTION`, resume after a re-exec. With `TRY_OPTION`, only do a dry run of that.
     """
     file_paths = FilePaths.from_environment()
-    if TRY in sys.argv:
-        try_state(file_paths, boot_time_s())
+    if TRY_OPTION in sys.argv:
+        dry_run_resume(file_paths, boot_time_s())
         return 0
     if not file_paths.identity.exists():
         log(
@@ -563,7 +563,7 @@ def main() -> int:
         return 4
     previous = None
     try:
-        if CONTINUE in sys.argv:
+        if CONTINUE_OPTION in sys.argv:
             harden(_read_options(file_paths))  # the lease depends on this program as soon as it has taken over
             previous = take_over(file_paths, int(sys.argv[-1]))
         # Take the lock before any file is read or changed: a second sentinel would terminate the first one's programs

@@ -17,7 +17,7 @@ from quorate.node.hardening import log
 from quorate.wire import sentinel_channel as channel
 
 
-def listen(path: Path, selector: selectors.BaseSelector, accepted: Callable[[socket.socket], None]) -> None:
+def listen(path: Path, selector: selectors.BaseSelector, on_accept: Callable[[socket.socket], None]) -> None:
     """Listen on a Unix socket that only root can open."""
     path.unlink(missing_ok=True)
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
@@ -29,7 +29,7 @@ def listen(path: Path, selector: selectors.BaseSelector, accepted: Callable[[soc
         with contextlib.suppress(OSError):
             connection, _ = listener.accept()
             connection.setblocking(False)
-            accepted(connection)
+            on_accept(connection)
 
     selector.register(listener, selectors.EVENT_READ, accept)
 

@@ -21,23 +21,23 @@ from typing import Final
 from quorate.adapters.kernel.watchdog import Watchdog, WatchdogRefused, open_watchdog
 from quorate.node.hardening import log
 
-SIGNALS_PER_TIMEOUT: Final = 10
+FEEDS_PER_TIMEOUT: Final = 10
 
 
 class WatchdogFeeder:
     """Arms, feeds and disarms one machine's watchdog. Without a configured watchdog, the methods do nothing."""
 
-    def __init__(self, path: str, timeout_s: int, note: Path, boot_id: str, now: Callable[[], float]) -> None:
+    def __init__(self, path: str, timeout_s: int, marker: Path, boot_id: str, now: Callable[[], float]) -> None:
         self.armed_s = 0.0
         """The timeout of the watchdog in seconds while the watchdog is armed, otherwise 0.0."""
         self._path = Path(path) if path else None
         self._timeout_s = timeout_s
-        self._note = note
+        self._marker = marker
         self._boot_id = boot_id
         self._now = now
         self._device: Watchdog | None = None
         self._refused = False
-        self._signalled_at = 0.0
+        self._fed_at = 0.0
 
     def take_over(self) -> None:
         """Disarm a watchdog that a previous sentinel left armed, or log that it may have reset the machine.
@@ -45,7 +45,7 @@ class WatchdogFeeder:
         Call this only after all resources of the previous incarnation are terminated.
         """
         try:
-            left = json.loads(self._note.read_text())
+            left = json.loads(self._marker.read_text())
         except (OSError, ValueError):
             return
         if left.get("boot_id") != self._boot_id:
@@ -59,7 +59,7 @@ class WatchdogFeeder:
                 log("a previous sentinel had left the watchdog armed; it is disarmed now")
             except (OSError, WatchdogRefused) as problem:
                 log(f"a previous sentinel had left the watchdog armed, and it cannot be disarmed: {problem}")
-        self._note.unlink(missing_ok=True)
+        self._marker.unlink(missing_ok=True)
 
     def arm(self) -> None:
         """Arm the watchdog after this node's admission. A failure is logged once."""
@@ -67,14 +67,14 @@ class WatchdogFeeder:
             return
         try:
             device = open_watchdog(self._path, self._now)
-            self._note.write_text(json.dumps({"boot_id": self._boot_id, "path": str(self._path)}))
+            self._marker.write_text(json.dumps({"boot_id": self._boot_id, "path": str(self._path)}))
             self.armed_s = device.arm(self._timeout_s)
         except (OSError, WatchdogRefused) as problem:
             self._refused = True
-            self._note.unlink(missing_ok=True)
+            self._marker.unlink(missing_ok=True)
             log(f"the watchdog is not armed: {problem}")
             return
-        self._device, self._signalled_at = device, self._now()
+        self._device, self._fed_at = device, self._now()
         log(
             f"the watchdog {self._path} is armed; it resets this machine after {self.armed_s:g} s without a "
             "signal of the sentinel"
@@ -83,11 +83,11 @@ class WatchdogFeeder:
     def step(self, *, safe: bool) -> None:
         """Feed the watchdog if that is due and the node is safe. Called in every step of the sentinel's loop."""
         now = self._now()
-        if self._device is None or not safe or now - self._signalled_at < self.armed_s / SIGNALS_PER_TIMEOUT:
+        if self._device is None or not safe or now - self._fed_at < self.armed_s / FEEDS_PER_TIMEOUT:
             return
         try:
             self._device.signal()
-            self._signalled_at = now
+            self._fed_at = now
         except OSError as problem:
             log(f"the sentinel cannot signal the watchdog: {problem}; the watchdog will reset this machine")
 
@@ -103,7 +103,7 @@ class WatchdogFeeder:
             return
         try:
             self._device.disarm()
-            self._note.unlink(missing_ok=True)
+            self._marker.unlink(missing_ok=True)
         except OSError as problem:
             log(f"the watchdog cannot be disarmed: {problem}; it will reset this machine")
         self._device, self.armed_s = None, 0.0

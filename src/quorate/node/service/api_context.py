@@ -25,14 +25,14 @@ from quorate.node.context import NodeContext
 from quorate.node.etcd.witness_log import SeenWitnessLog
 from quorate.node.keys.certificate_signer import CertificateSigner
 from quorate.node.log import log
-from quorate.node.quorum.light_config import light_problems
+from quorate.node.quorum.light_config import light_witness_problems
 from quorate.node.quorum.storage_check import quorum_storage_problems
 from quorate.node.quorum.witness_check import witness_problems
 from quorate.node.service.hosts import HostConnections
 from quorate.node.service.node_checks import NodeChecks
 from quorate.node.service.support_data import SupportData
 from quorate.node.tasks.disk_claims import claim_problems
-from quorate.node.validation.facts import collect_facts, largest_packets, resolve
+from quorate.node.validation.facts import collect_facts, mtu_by_address, resolve
 from quorate.node.validation.probes import send_probes
 from quorate.ports.alerts import AlertSender
 from quorate.ports.fencing import FenceAgents
@@ -140,7 +140,7 @@ class ApiContext:
         if kind == "witness":
             return await witness_problems(file_paths, path)
         if kind == "share" or kind == "s3" or kind == "azure":  # noqa: PLR1714 - so that the type is narrowed
-            return await light_problems(file_paths, kind, path, self._context.identity.cluster_id)
+            return await light_witness_problems(file_paths, kind, path, self._context.identity.cluster_id)
         claimed = await claim_problems(self.store, path) if kind == "block_device" else ()
         return claimed or await quorum_storage_problems(kind, path, timeout_s=STORAGE_TIMEOUT_S)
 
@@ -156,7 +156,7 @@ class ApiContext:
         """Send probe packets to machines that want to join, and resolve their names."""
         with contextlib.suppress(ValueError, LookupError, OverflowError, struct.error):  # the plan is invalid
             sent, names = await asyncio.gather(
-                send_probes(plan, largest_packets()), resolve(target.host_name for target in plan.machines)
+                send_probes(plan, mtu_by_address()), resolve(target.host_name for target in plan.machines)
             )
             return replace(sent, names=names)
         return SentProbes()

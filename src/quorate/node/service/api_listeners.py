@@ -128,11 +128,11 @@ class ApiListeners:
         if self._server is not None:
             await self._server.stop()
 
-    def changed(self, batch: WatchBatch | None) -> None:
+    def on_change(self, batch: WatchBatch | None) -> None:
         """Feed store changes into the event stream. `batch` is None after a full reload of the store."""
-        changed = None if batch is None else [change.key for change in batch.changes]
-        if self._api.event_bus is not None and (changed is None or changed):
-            self._api.event_bus.observe(self._context.view, self._context.wall_time(), changed)
+        on_change = None if batch is None else [change.key for change in batch.changes]
+        if self._api.event_bus is not None and (on_change is None or on_change):
+            self._api.event_bus.observe(self._context.view, self._context.wall_time(), on_change)
         if self._own_addresses:
             self._listen_at_new_addresses()
 
@@ -147,7 +147,7 @@ class ApiListeners:
         _log_problems(await self._server.listen([(one, self._context.settings.api_port) for one in addresses]))
         await self._open_console(addresses, "node")
 
-    def certificate_renewed(self) -> None:
+    def reload_certificate(self) -> None:
         """Use this node's new certificate for new connections. etcd reads the certificate again for each connection."""
         context = self._context
         if context.etcd_client.tls is not None:

@@ -20,7 +20,7 @@ from quorate.node.etcd.port_check import PortCheck
 from quorate.node.keys.certificate_renewal import CertificateRenewalTask
 from quorate.node.keys.key_replacement import KeyReplacementTask
 from quorate.node.keys.used_keys import KeyActivation
-from quorate.node.log_size import keep_logs_short
+from quorate.node.log_size import limit_log_sizes
 from quorate.node.quorum.quorum_resource import QuorumResourceTask
 from quorate.node.service.api_context import ApiContext
 from quorate.node.service.api_listeners import ApiListeners
@@ -81,7 +81,7 @@ class BackgroundTasks:
         is_stopping: Callable[[], bool],
     ) -> None:
         def on_keys_ready() -> None:
-            decisions.wait_for_keys(known=True)
+            decisions.update_keys(known=True)
             run_loop.step_soon()
 
         self._context = context
@@ -95,7 +95,7 @@ class BackgroundTasks:
         self.checks = CheckTask(context)
         self.types = TypeReportTask(context, lambda: api.types, lambda: self.leftovers.found)
         self.leftovers: LeftoverTask = LeftoverTask(
-            context, lambda resource, may_stop: hosts.search(resource, may_stop=may_stop), self.types.wake.repeat
+            context, lambda resource, may_stop: hosts.search(resource, may_stop=may_stop), self.types.wake.trigger
         )
         self.fencing = FencingTask(context, api.agents, api.secret_keys)
         self.alerts = AlertTask(context, api.alert_sender, api.secret_keys, self._read_problems, api.entropy)
@@ -117,18 +117,18 @@ class BackgroundTasks:
         self.shared_keys = KeyReplacementTask(
             context,
             listeners.fetch_keys,
-            KeyActivation(context, listeners.certificate_renewed, quorum.reload_cas).changed,
-            own_eviction.evicted,
+            KeyActivation(context, listeners.reload_certificate, quorum.reload_cas).activate,
+            own_eviction.on_evicted,
             on_keys_ready,
         )
-        decisions.wait_for_keys(known=False)
+        decisions.update_keys(known=False)
         self.ports = PortCheck(context)
         self.disk_space = DiskSpaceTask(context, lambda: api.types)
         self.member_health = MemberHealthTask(
             context,
             self.member_age,
             self.ports,
-            peers.use_endpoints,
+            peers.update_endpoints,
             lambda: self.store_snapshot.rollback_problem,
             full_disks=lambda: self.disk_space.full,
         )
@@ -138,14 +138,14 @@ class BackgroundTasks:
         self.availability = AvailabilityTask(context)
         self.drills = DrillTask(context, self.availability.recorder)
         self.backups = BackupTask(context, self._take_backup)
-        self.certificate = CertificateRenewalTask(context, listeners.certificate_renewed)
+        self.certificate = CertificateRenewalTask(context, listeners.reload_certificate)
         self.cluster_certificate = ClusterCertificateTask(context, api.secret_keys, listeners.use_cluster_addresses)
         self.checkpoints = CheckpointTask(
             context,
-            decisions.online_here,
+            decisions.online_resources,
             lambda command: decisions.is_command_valid(command, boot_time_s()),
-            hosts.command,
-            run_loop.command_not_sent,
+            hosts.send_command,
+            run_loop.on_command_not_sent,
         )
 
     async def _is_ahead(self) -> bool:
@@ -162,22 +162,22 @@ class BackgroundTasks:
         except EtcdError as problem:
             raise StoreUnavailable(str(problem)) from problem
 
-    def changed(self, batch: WatchBatch | None) -> None:
+    def on_change(self, batch: WatchBatch | None) -> None:
         """Notify the tasks of store changes. `batch` is None after a full reload of the store."""
-        changed = None if batch is None else [change.key for change in batch.changes]
+        on_change = None if batch is None else [change.key for change in batch.changes]
         contained = self._context.supervisor.contained
         for task in (self.units, self.servers, self.types, self.leftovers, self.cluster_certificate):
-            task.wake.changed(batch)
+            task.wake.on_change(batch)
         with contained("networks"):
-            self.networks.changed(batch)
+            self.networks.on_change(batch)
         with contained("checks"):
-            self.checks.changed(batch)
+            self.checks.on_change(batch)
         with contained("incidents"):
-            self.incidents.changed(changed)
+            self.incidents.on_change(on_change)
         with contained("availability"):
-            self.availability.changed(changed)
+            self.availability.on_change(on_change)
         with contained("events"):
-            self._listeners.changed(batch)
+            self._listeners.on_change(batch)
 
     def start(self) -> None:
         """Start all background tasks. They run until the daemon exits."""
@@ -217,7 +217,7 @@ class BackgroundTasks:
             "installed version": lambda: watch_installed_version(context),
             "upgrade": self.upgrade.run,
             "monitor heartbeats": self.monitors.run,
-            "log size": lambda: keep_logs_short(context.file_paths.log, context.rest),
+            "log size": lambda: limit_log_sizes(context.file_paths.log, context.wait_for_next_check),
         }
         for name, work in urgent.items():
             self._run_loop.supervise(name, work)

@@ -9,10 +9,10 @@ from quorate.model.resources.workload import Assignment
 from quorate.node.log import log
 from quorate.runtime.clock import boot_time_s
 
-REPEATED_S: Final = 1.0
+MIN_REPEAT_S: Final = 1.0
 """The minimum interval between two log lines about the same decision."""
 
-QUIET: Final = frozenset({"renew by reading"})
+ROUTINE_DECISIONS: Final = frozenset({"renew by reading"})
 """Decisions that are made all the time. They are logged only at the level `debug`."""
 
 
@@ -21,21 +21,23 @@ class DecisionLog:
 
     def __init__(self, view: ClusterView) -> None:
         self._view = view
-        self._noted_at: dict[tuple[int, str, int, str], float] = {}
+        self._logged_at: dict[tuple[int, str, int, str], float] = {}
 
-    def noted(self, rule: int, branch: str, node: int, detail: str) -> None:
+    def log_rule(self, rule: int, branch: str, node: int, detail: str) -> None:
         """Log that a rule of authority (design §4) was applied, but log the same decision at most once a second.
 
         Some rules are applied again at every attempt.
         """
         now_s, key = boot_time_s(), (rule, branch, node, detail)
-        self._noted_at = {known: at for known, at in self._noted_at.items() if now_s - at < REPEATED_S}
-        if key in self._noted_at:
+        self._logged_at = {known: at for known, at in self._logged_at.items() if now_s - at < MIN_REPEAT_S}
+        if key in self._logged_at:
             return
-        self._noted_at[key] = now_s
-        (log.debug if branch in QUIET else log.info)("authority", rule=rule, branch=branch, node=node, detail=detail)
+        self._logged_at[key] = now_s
+        (log.debug if branch in ROUTINE_DECISIONS else log.info)(
+            "authority", rule=rule, branch=branch, node=node, detail=detail
+        )
 
-    def decided(self, assignment: Assignment) -> None:
+    def log_assignment(self, assignment: Assignment) -> None:
         """Log that the coordinator requests an assignment."""
         log.info(
             "assignment",
@@ -49,20 +51,20 @@ class DecisionLog:
             operation=assignment.operation,
         )
 
-    def settled(self, group: str, *, online: bool) -> None:
+    def log_group_state(self, group: str, *, online: bool) -> None:
         """Log that a group on this node has reached its desired state, or has left this state."""
         offline = online and not self._view.intent(group).persistent_state
         event = "group offline" if offline else "group online" if online else "group changing"
         log.info(event, group=group, group_name=self._group_name(group), operation=self._operation(group))
 
-    def resource(self, resource: str, level: str, text: str) -> None:
+    def resource(self, log_resource: str, level: str, text: str) -> None:
         """Log a message of a resource, as the resource's host reported it."""
-        known = self._view.resources.get(resource)
+        known = self._view.resources.get(log_resource)
         name, type_name = (known.record.name, known.record.type) if known else ("", "")
         operation = self._operation(known.record.group) if known else ""
         log.info(
             "resource",
-            resource=resource,
+            resource=log_resource,
             resource_name=name,
             type=type_name,
             level=level,

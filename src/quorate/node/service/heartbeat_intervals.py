@@ -20,7 +20,7 @@ class HeartbeatIntervals:
         self._last_sent: channel.Pace | None = None
         self._use()
 
-    def check(self) -> None:
+    def update(self) -> None:
         """Recompute the heartbeat intervals from the cache, and send them to the sentinel if they have changed."""
         pace = self._use()
         if pace != self._last_sent:
@@ -30,7 +30,7 @@ class HeartbeatIntervals:
     def _use(self) -> channel.Pace:
         context, view = self._context, self._context.view
         cluster = view.cluster.record if view.cluster else context.saved_cluster.cluster
-        quiet = context.quiet_networks()
+        quiet = context.non_heartbeat_networks()
         paces = heartbeat_intervals_of(cluster, context.node, context.nodes(), quiet)
         membership = context.membership
         context.timings = membership.timings = timings_of(cluster).with_heartbeat(paces.slowest)

@@ -31,9 +31,9 @@ _REASONS = {
     "shutdown": channel.OfflineReason.SHUTDOWN,
 }
 
-StateReported = Callable[[str, ResourceState, str, ResourceFlags], None]
-ContactLost = Callable[[str], None]
-InventoryReceived = Callable[[str, frozenset[str]], None]
+StateCallback = Callable[[str, ResourceState, str, ResourceFlags], None]
+ContactLostCallback = Callable[[str], None]
+InventoryCallback = Callable[[str, frozenset[str]], None]
 """A callback that gets a host's name and the resources that it has.
 
 It is called after the state of each of these resources was reported. All other resources of this host are stopped."""
@@ -54,8 +54,8 @@ class RelatedNames(LocalValue):
 
 NO_RELATED_NAMES: Final = RelatedNames()
 FindRelatedNames = Callable[[ResourceSpec], RelatedNames]
-Logged = Callable[[str, str, str], None]
-ProgramRequested = Callable[[str, channel.RequestToCluster, Callable[[channel.RequestAnswer], None]], None]
+LogCallback = Callable[[str, str, str], None]
+RequestCallback = Callable[[str, channel.RequestToCluster, Callable[[channel.RequestAnswer], None]], None]
 """A callback that gets a host's name, a program's request, and a function that sends the response."""
 
 
@@ -66,15 +66,15 @@ class HostConnection:
         self,
         name: str,
         directory: Path,
-        seen: StateReported,
-        lost: ContactLost,
-        inventory_received: InventoryReceived,
-        logged: Logged,
+        on_state: StateCallback,
+        on_lost: ContactLostCallback,
+        on_inventory: InventoryCallback,
+        on_log: LogCallback,
         related_names: FindRelatedNames = lambda _: NO_RELATED_NAMES,
         node_name: Callable[[int], str] = str,
-        requested: ProgramRequested = lambda *_: None,
-        locks_reported: Callable[[str, Mapping[str, Iterable[str]]], None] = lambda *_: None,
-        replica_reported: Callable[[channel.ReplicaReport], None] = lambda _: None,
+        on_request: RequestCallback = lambda *_: None,
+        on_locks: Callable[[str, Mapping[str, Iterable[str]]], None] = lambda *_: None,
+        on_replica_report: Callable[[channel.ReplicaReport], None] = lambda _: None,
     ) -> None:
         self.name = name
         self.running: frozenset[str] = frozenset()
@@ -90,16 +90,16 @@ class HostConnection:
         """The resources that are open in the host, online or not. The host is notified of their changes."""
         self._find_related_names = related_names
         self._node_name = node_name
-        self._seen = seen
-        self._lost = lost
-        self._inventory_received = inventory_received
-        self._logged = logged
-        self._requested = requested
-        self._locks_reported = locks_reported
-        self._replica_reported = replica_reported
+        self._on_state = on_state
+        self._on_lost = on_lost
+        self._on_inventory = on_inventory
+        self._on_log = on_log
+        self._on_request = on_request
+        self._on_locks = on_locks
+        self._on_replica_report = on_replica_report
         self._writer: asyncio.StreamWriter | None = None
         self._opened: dict[str, channel.Open] = {}
-        self._searches: dict[int, asyncio.Future[channel.ControlAnswer]] = {}
+        self._pending: dict[int, asyncio.Future[channel.ControlAnswer]] = {}
         self._request_ids = itertools.count(1)
         self._maintained: set[str] = set()
         """The resources that are in maintenance, as this host reports."""
@@ -127,18 +127,18 @@ class HostConnection:
             self.has_reported = False
             self._opened.clear()
             self._awaiting_online.clear()
-            for request, waiting in self._searches.items():
+            for request, waiting in self._pending.items():
                 if not waiting.done():
                     waiting.set_result(channel.ControlAnswer(request))
-            self._lost(self.name)
+            self._on_lost(self.name)
 
     async def _read(self, reader: asyncio.StreamReader) -> None:
         decoder = channel.report_decoder()
         while data := await reader.read(1 << 16):
             for report in decoder.feed(data):
-                self._take(report)
+                self._handle_report(report)
 
-    def _take(self, report: channel.Report) -> None:
+    def _handle_report(self, report: channel.Report) -> None:
         match report:
             case channel.State(resource_id=resource, state=state) if (
                 resource in self._awaiting_online and state.value in STOPPED_STATES
@@ -146,38 +146,38 @@ class HostConnection:
                 pass  # the host sent this before it read our Online, so it is not the response
             case channel.State(resource_id=resource, state=state, detail=detail):
                 self._awaiting_online.pop(resource, None)
-                self._note_maintenance(report)
+                self._record_maintenance(report)
                 self.running = self.running - {resource} if state.value in STOPPED_STATES else self.running | {resource}
-                self._seen(resource, state.value, detail, flags_of(report))
+                self._on_state(resource, state.value, detail, flags_of(report))
             case channel.InventoryReport(states=running, locks=locks):
                 self._release = report.release
-                self._locks_reported(self.name, locks)
+                self._on_locks(self.name, locks)
                 self._awaiting_online.clear()
                 # The host has only the resources that it lists; in case of doubt, Open is sent again.
                 self._opened.clear()
                 self.previous_open, self._open_resources = self.open_resources, {one.resource_id for one in running}
                 self.previous_running, self.running = self.running, _running(running)
                 for one in running:
-                    self._note_maintenance(one)
-                    self._seen(one.resource_id, one.state.value, one.detail, flags_of(one))
+                    self._record_maintenance(one)
+                    self._on_state(one.resource_id, one.state.value, one.detail, flags_of(one))
                 self.has_reported = True
                 # This call comes last: before all states are known, a part of a group would seem not to run.
-                self._inventory_received(self.name, frozenset(one.resource_id for one in running))
+                self._on_inventory(self.name, frozenset(one.resource_id for one in running))
                 self.previous_running = self.previous_open = frozenset()
             case channel.CommandRefused(resource_id=resource, command=command, code=code, detail=detail):
-                self._logged(resource, "warning", f"{command} refused ({code.value}): {detail}")
-                self._refused(resource, command, code, detail)
+                self._on_log(resource, "warning", f"{command} refused ({code.value}): {detail}")
+                self._on_refused(resource, command, code, detail)
             case channel.LogRecord(resource_id=resource, level=level, text=text):
-                self._logged(resource, level, text)
+                self._on_log(resource, level, text)
             case channel.ReplicaReport():
-                self._replica_reported(report)
+                self._on_replica_report(report)
             case channel.ControlAnswer(request_id=request):
-                if (waiting := self._searches.get(request)) is not None and not waiting.done():
+                if (waiting := self._pending.get(request)) is not None and not waiting.done():
                     waiting.set_result(report)
             case channel.RequestToCluster():
-                self._requested(self.name, report, self._write)
+                self._on_request(self.name, report, self._write)
 
-    def _refused(self, resource: str, command: str, code: channel.RefusalCode, detail: str) -> None:
+    def _on_refused(self, resource: str, command: str, code: channel.RefusalCode, detail: str) -> None:
         here = code in {channel.RefusalCode.TYPE_UNKNOWN, channel.RefusalCode.OPEN_FAILED}
         outcome: tuple[ResourceState, str] = ("cannot_here" if here else "failed", f"{code.value}: {detail}")
         if command == "open":
@@ -186,13 +186,13 @@ class HostConnection:
                 return  # the resource keeps running unchanged; the refused Open was only an update
             self._open_resources.discard(resource)
             if resource not in self._awaiting_online:
-                self._seen(resource, *outcome, NO_FLAGS)
+                self._on_state(resource, *outcome, NO_FLAGS)
             else:
                 self._awaiting_online[resource] = outcome  # the next command may still bring an older instance online
         elif command == "online":
             outcome = self._awaiting_online.pop(resource, None) or outcome
             self.running -= {resource}
-            self._seen(resource, *outcome, NO_FLAGS)
+            self._on_state(resource, *outcome, NO_FLAGS)
 
     def send(self, command: Command) -> None:
         """Send a command to the host. Without a connection it is lost, which the host's next inventory reveals."""
@@ -238,7 +238,7 @@ class HostConnection:
         """Open a replicated resource in the host, so that it reports its replica's state."""
         self._open(spec)
 
-    def tell(self, step: channel.ReplicaStep) -> None:
+    def send_replica_step(self, step: channel.ReplicaStep) -> None:
         """Send the next step for an open resource's replica."""
         self._write(step)
 
@@ -256,13 +256,13 @@ class HostConnection:
         if not self.has_reported:
             return None
         request = next(self._request_ids)
-        self._searches[request] = asyncio.get_running_loop().create_future()
+        self._pending[request] = asyncio.get_running_loop().create_future()
         opened = open_message(spec, self._find_related_names(spec)) if spec is not None else None
         self._write(channel.Search(request, resource, opened, may_stop))
         try:
-            response = await self._searches[request]
+            response = await self._pending[request]
         finally:
-            del self._searches[request]
+            del self._pending[request]
         if response.problem:
             return f"the cluster has started it there earlier, and cannot stop it: {response.problem}"
         return response.body if isinstance(response.body, str) else None
@@ -270,12 +270,12 @@ class HostConnection:
     async def control(self, resource: str, verb: str, body: channel.Json) -> channel.ControlAnswer:
         """Run a type-specific operation on a resource, and return its response."""
         request = next(self._request_ids)
-        self._searches[request] = asyncio.get_running_loop().create_future()
+        self._pending[request] = asyncio.get_running_loop().create_future()
         self._write(channel.Control(request, resource, verb, body))
         try:
-            await asyncio.wait({self._searches[request]}, timeout=CONTROL_TIMEOUT_S)
+            await asyncio.wait({self._pending[request]}, timeout=CONTROL_TIMEOUT_S)
         finally:
-            waiting = self._searches.pop(request)
+            waiting = self._pending.pop(request)
         if waiting.done() and (waiting.result().problem or waiting.result().body is not None):
             return waiting.result()
         return channel.ControlAnswer(request, problem="the resource is busy, or its host does not respond")
@@ -283,14 +283,14 @@ class HostConnection:
     def _open(self, spec: ResourceSpec, *, maintained: bool = False) -> None:
         if unknown := newer_properties(spec.type, spec.properties, self._release):  # it would refuse all changes
             spec = replace(spec, properties={name: one for name, one in spec.properties.items() if name not in unknown})
-            self._logged(spec.id, "warning", f"{', '.join(unknown)} has no effect before `quorate node restart`")
+            self._on_log(spec.id, "warning", f"{', '.join(unknown)} has no effect before `quorate node restart`")
         wanted = open_message(spec, self._find_related_names(spec), maintained=maintained)
         if self._writer is not None and self._opened.get(spec.id) != wanted:
             self._opened[spec.id] = wanted
             self._open_resources.add(spec.id)
             self._write(wanted)
 
-    def _note_maintenance(self, state: channel.State) -> None:
+    def _record_maintenance(self, state: channel.State) -> None:
         (self._maintained.add if state.maintained else self._maintained.discard)(state.resource_id)
 
     def _write(self, message: channel.Command) -> None:

@@ -19,20 +19,20 @@ from quorate.model.resources.copies import instance_id, instance_node, stored_id
 from quorate.model.resources.dependency import alternatives, providers
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.decisions.loop import DaemonDecisions
-from quorate.node.service.decisions.outputs import SHARED
+from quorate.node.service.decisions.outputs import SHARED_HOST
 from quorate.node.service.host_connection import HostConnection, RelatedNames
 
 
-class HostNotices:
+class HostNotifier:
     """Notifies this node's resource hosts of changed and deleted resources."""
 
     def __init__(
         self,
-        loop: DaemonDecisions,
+        decisions: DaemonDecisions,
         connections: Callable[[], Iterable[HostConnection]],
         connection: Callable[[str], HostConnection],
     ) -> None:
-        self._decisions = loop
+        self._decisions = decisions
         self._connections = connections
         self._connection = connection
         self._known: dict[str, ResourceSpec] = {}
@@ -62,7 +62,7 @@ class HostNotices:
         """Return the name of the node with this number."""
         return node_name(self._decisions.view, node)
 
-    def changed(self, touched: Iterable[str] | None) -> None:
+    def on_change(self, touched: Iterable[str] | None) -> None:
         """Notify the hosts of the resources that have changed in the cache.
 
         `touched` are the changed keys, or None after a full reload of the store.
@@ -72,11 +72,11 @@ class HostNotices:
             known = self._decisions.view.resources.get(resource)
             if known is not None:
                 self._known[resource] = known.record
-                self._send_specification(known.record)
+                self._send_spec(known.record)
             elif stored_id(resource) in self._decisions.view.resources:
                 continue  # only the instance is gone, and may start again
             elif (previous := self._known.pop(resource, None)) is not None:
-                self._deleted(previous)
+                self._notify_deletion(previous)
 
     def send_missed_changes(self, connection: HostConnection) -> None:
         """Send a host the changes that it has missed, after it has reported its open resources."""
@@ -108,12 +108,12 @@ class HostNotices:
             elif key.startswith(keys.ASSIGNMENT) and instance_node(key) == self._decisions.node:
                 yield from view.resources_of.get(stored_id(key.removeprefix(keys.ASSIGNMENT)), {})
 
-    def _send_specification(self, spec: ResourceSpec) -> None:
+    def _send_spec(self, spec: ResourceSpec) -> None:
         for connection in self._connections():
             if spec.id in connection.open_resources:
                 connection.send(UpdateSpec(self._decisions.spec_for_host(spec)))
 
-    def _deleted(self, spec: ResourceSpec) -> None:
+    def _notify_deletion(self, spec: ResourceSpec) -> None:
         """Notify the resource type of a deletion, if this node ran the resource's group.
 
         With `delete_requires_all_nodes`, every node notifies it.
@@ -123,4 +123,4 @@ class HostNotices:
         for connection in connections:
             connection.close(spec.id, deleted=is_notified)
         if not connections and spec.delete_requires_all_nodes:
-            self._connection(SHARED).delete_unopened(spec)
+            self._connection(SHARED_HOST).delete_unopened(spec)

@@ -30,9 +30,9 @@ from quorate.model.resources.copies import instance_id, stored_id
 from quorate.model.resources.replication import ALONE, CommitQuorum
 from quorate.model.resources.workload import STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
 from quorate.node.service.decisions.loop import DaemonDecisions
-from quorate.node.service.decisions.outputs import SHARED, ReplicaOrder, host_of
-from quorate.node.service.host_connection import HostConnection, Logged
-from quorate.node.service.host_notices import HostNotices
+from quorate.node.service.decisions.outputs import SHARED_HOST, ReplicaOrder, host_of
+from quorate.node.service.host_connection import HostConnection, LogCallback
+from quorate.node.service.host_notices import HostNotifier
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.host_channel import (
     Adoption,
@@ -52,22 +52,22 @@ CHILD_PREFIX = "host-"
 
 
 class HostConnections:
-    """Manages the connections to the resource hosts. `changed` is called when the daemon must decide again."""
+    """Manages the connections to the resource hosts. `on_change` is called when the daemon must decide again."""
 
     def __init__(
         self,
         directory: Path,
-        loop: DaemonDecisions,
-        changed: Callable[[], None],
+        decisions: DaemonDecisions,
+        on_change: Callable[[], None],
         send_to_sentinel: Callable[[channel.ToSentinel], None],
-        logged: Logged,
+        on_log: LogCallback,
         restarts: Counter[str],
     ) -> None:
         self._directory = directory
-        self._decisions = loop
-        self._changed = changed
+        self._decisions = decisions
+        self._on_change = on_change
         self._send_to_sentinel = send_to_sentinel
-        self._logged = logged
+        self._on_log = on_log
         self._restarts = restarts
         """How often each resource has started again after a failure."""
         self._connections: dict[str, HostConnection] = {}
@@ -88,15 +88,15 @@ class HostConnections:
         reported."""
         self._undecided: set[str] = set()
         """The resources whose last report the daemon has not yet considered in a decision."""
-        self.notices = HostNotices(loop, self._connections.values, self.connection)
-        loop.update_shared_host(ready=False)
+        self.notifier = HostNotifier(decisions, self._connections.values, self.connection)
+        decisions.update_shared_host(ready=False)
 
     def start(self, tasks: asyncio.TaskGroup) -> None:
         """Connect to the running hosts, after the store has been read. Further calls do nothing."""
         if self._group is None:
             self._group = tasks
-            self.connection(SHARED)  # the sentinel has already started the shared host
-            self._find_own()
+            self.connection(SHARED_HOST)  # the sentinel has already started the shared host
+            self._connect_dedicated()
 
     def stop(self) -> None:
         """Close every connection. The hosts continue to run."""
@@ -110,19 +110,19 @@ class HostConnections:
             connection = HostConnection(
                 name,
                 self._directory,
-                self._state_reported,
-                self._contact_lost,
-                self._inventory_received,
-                self._logged,
-                self.notices.related_names,
-                self.notices.node_name,
-                self._requested,
+                self._on_state,
+                self._on_contact_lost,
+                self._on_inventory,
+                self._on_log,
+                self.notifier.related_names,
+                self.notifier.node_name,
+                self._on_request,
                 self.locks.restore,
-                self._replica_reported,
+                self._on_replica_report,
             )
             self._connections[name] = connection
-            if name != SHARED:
-                self._decisions.update_own_host(name, known=False)
+            if name != SHARED_HOST:
+                self._decisions.update_dedicated_host(name, known=False)
                 self._send_to_sentinel(channel.RunHost(name))
             self._tasks[name] = self._spawn(connection.run(), f"host {name}")
         return connection
@@ -131,27 +131,27 @@ class HostConnections:
         assert self._group is not None, "nothing is decided about resources before the cluster database was read"
         return self._group.create_task(work, name=name, context=Context())  # not in the calling task's pool
 
-    def running(self, children: dict[str, int]) -> None:
+    def on_processes(self, children: dict[str, int]) -> None:
         """Connect to the hosts that a previous daemon requested. `children` are the sentinel's processes."""
         names = {child.removeprefix(CHILD_PREFIX) for child in children if child.startswith(CHILD_PREFIX)}
         self._children = frozenset(name for name in names if name.startswith(OWN_PREFIX))
         if self._group is not None:
-            self._find_own()
+            self._connect_dedicated()
             self._take_waiting_inventories()
 
-    def _find_own(self) -> None:
+    def _connect_dedicated(self) -> None:
         for name in self._children:
             self.connection(name)
 
-    def command(self, command: Command) -> None:
+    def send_command(self, send_command: Command) -> None:
         """Send a command to the host that runs the command's resource."""
-        match command:
+        match send_command:
             case BringOnline(spec=spec, is_restart=is_restart):
                 self._restarts[spec.id] += is_restart
-                self._host_for(spec).send(command)
+                self._host_for(spec).send(send_command)
             case UpdateSpec(spec=spec):
                 for connection in self._connections_with(spec.id):
-                    connection.send(command)
+                    connection.send(send_command)
             case TakeOffline(resource=resource) | ForceOffline(resource=resource):
                 known = self._decisions.view.resources.get(resource)
                 for connection in self._connections_with(resource):
@@ -159,7 +159,7 @@ class HostConnections:
                         connection.send(
                             UpdateSpec(self._decisions.spec_for_host(known.record))
                         )  # the host must know the current action for a failed stop
-                    connection.send(command)
+                    connection.send(send_command)
 
     def _host_for(self, spec: ResourceSpec) -> HostConnection:
         """Return the host in which a resource starts.
@@ -181,7 +181,7 @@ class HostConnections:
                 if known[resource].record.type == "ip_address":
                     connection.announce(resource)
 
-    def tell_replica(self, wanted: ReplicaOrder) -> None:
+    def send_replica_order(self, wanted: ReplicaOrder) -> None:
         """Send the next step for its replica to the host of a replicated resource."""
         spec, view = wanted.spec, self._decisions.view
         connection = self._host_for(spec)
@@ -210,17 +210,19 @@ class HostConnections:
             case Close():
                 connection.close(spec.id, deleted=False)
             case Create():
-                connection.tell(order("create"))
+                connection.send_replica_step(order("create"))
             case Seal():
-                connection.tell(order("seal"))
+                connection.send_replica_step(order("seal"))
             case Follow(primary=primary, request=request):
-                connection.tell(replace(order("follow", primary), request=request))
+                connection.send_replica_step(replace(order("follow", primary), request=request))
             case Rebuild(primary=primary, adoption=adoption):
-                connection.tell(replace(order("rebuild", primary), adoption=self._adoption(spec, adoption)))
+                connection.send_replica_step(
+                    replace(order("rebuild", primary), adoption=self._adoption(spec, adoption))
+                )
             case Adopt(adoption=adoption):
-                connection.tell(replace(order("adopt"), adoption=self._adoption(spec, adoption)))
+                connection.send_replica_step(replace(order("adopt"), adoption=self._adoption(spec, adoption)))
             case UseSetting(setting=setting):
-                connection.tell(order("acknowledge", setting=setting))
+                connection.send_replica_step(order("acknowledge", setting=setting))
 
     def _adoption(self, spec: ResourceSpec, number: int) -> Adoption:
         record = self._decisions.view.replication[spec.id].record
@@ -230,7 +232,7 @@ class HostConnections:
         """Run a type-specific operation on a resource, and return its response."""
         return await self._connections_with(resource)[0].control(resource, verb, body)
 
-    def _replica_reported(self, report: ReplicaReport) -> None:
+    def _on_replica_report(self, report: ReplicaReport) -> None:
         numbers = {known.record.name: node for node, known in self._decisions.view.nodes.items()}
         in_force = None
         if report.since is not None:
@@ -254,9 +256,9 @@ class HostConnections:
             request=report.request,
             followers={numbers[name]: position for name, position in report.followers.items() if name in numbers},
         )
-        self._decisions.replica_state(report.resource_id, state)
+        self._decisions.on_replica_state(report.resource_id, state)
         if self._decisions.view.dirty:
-            self._changed()
+            self._on_change()
 
     def prepare(self, specs: tuple[ResourceSpec, ...]) -> None:
         """Notify the hosts that these resources may soon come online on this node."""
@@ -272,13 +274,13 @@ class HostConnections:
             return None  # it is still stopping
         known = self._decisions.view.resources.get(resource)
         spec = known.record if known is not None else None
-        return await self.connection(host_of(spec) if spec else SHARED).search(resource, spec, may_stop=may_stop)
+        return await self.connection(host_of(spec) if spec else SHARED_HOST).search(resource, spec, may_stop=may_stop)
 
     def stop_unused_hosts(self) -> None:
         """Stop each dedicated host whose resource was deleted or no longer needs it."""
         if len(self._connections) == 1:
             return
-        wanted = {host_of(known.record) for known in self._decisions.view.resources.values()} | {SHARED}
+        wanted = {host_of(known.record) for known in self._decisions.view.resources.values()} | {SHARED_HOST}
         for name in [
             name
             for name, connection in self._connections.items()
@@ -287,12 +289,12 @@ class HostConnections:
             self._tasks.pop(name).cancel()
             self._forget_replicas(self._connections.pop(name))
             self.locks.restore(name, {})
-            self._decisions.forget_own_host(name)
+            self._decisions.forget_dedicated_host(name)
             self._send_to_sentinel(channel.EndProcess(f"{CHILD_PREFIX}{name}"))
 
     def _forget_replicas(self, connection: HostConnection) -> None:
         """Keep a host's replicas from becoming primary until they are reopened, perhaps in another host."""
-        self._decisions.host_connected(connection.open_resources)
+        self._decisions.on_host_connected(connection.open_resources)
         self._waiting_replicas |= connection.open_resources
 
     # ---------------------------------------------------------------- reports from hosts
@@ -303,9 +305,9 @@ class HostConnections:
         if connections:
             return connections
         known = self._decisions.view.resources.get(resource)
-        return [self._host_for(known.record) if known else self.connection(SHARED)]
+        return [self._host_for(known.record) if known else self.connection(SHARED_HOST)]
 
-    def _state_reported(self, resource: str, state: ResourceState, detail: str, flags: ResourceFlags) -> None:
+    def _on_state(self, resource: str, state: ResourceState, detail: str, flags: ResourceFlags) -> None:
         self._delayed_reports.pop(resource, None)  # the new report replaces a delayed one
         known = self._decisions.view.resources.get(resource)
         spec = known.record if known is not None else None
@@ -313,14 +315,14 @@ class HostConnections:
         if spec is None or not spec.checkpoints or state not in STOPPED_STATES or self.save_last_changes is None:
             report()
         elif self._group is not None and self.all_reported() and self._decisions.runs_here(spec.group, resource):
-            mark = self._delayed_reports[resource] = object()
+            token = self._delayed_reports[resource] = object()
             _ = self._spawn(
-                self._report_after(self.save_last_changes(spec), mark, resource, report), f"end of {resource}"
+                self._report_after(self.save_last_changes(spec), token, resource, report), f"end of {resource}"
             )
         else:
             report()
 
-    def _requested(self, host: str, message: RequestToCluster, reply: Callable[[RequestAnswer], None]) -> None:
+    def _on_request(self, host: str, message: RequestToCluster, reply: Callable[[RequestAnswer], None]) -> None:
         async def respond() -> None:
             assert self.handle_program_request is not None
             reply(RequestAnswer(message.request_id, await self.handle_program_request(host, message)))
@@ -335,10 +337,12 @@ class HostConnections:
         return all(connection.has_reported for connection in self._connections.values())
 
     async def _report_after(
-        self, saving: Awaitable[None], mark: object, resource: str, report: Callable[[], None]
+        self, saving: Awaitable[None], token: object, resource: str, report: Callable[[], None]
     ) -> None:
         await saving
-        if self._delayed_reports.get(resource) is mark:  # otherwise there is a newer report, or the connection was lost
+        if (
+            self._delayed_reports.get(resource) is token
+        ):  # otherwise there is a newer report, or the connection was lost
             del self._delayed_reports[resource]
             report()
 
@@ -348,7 +352,7 @@ class HostConnections:
         if group:
             if resource in self._undecided:
                 self._decide()  # otherwise the new report would hide the previous one
-            self._decisions.host_state(group, resource, state, detail, flags)
+            self._decisions.on_resource_state(group, resource, state, detail, flags)
             self._decide_soon(resource)
         if state in STOPPED_STATES:
             self.stop_unused_hosts()
@@ -365,7 +369,7 @@ class HostConnections:
     def _decide(self) -> None:
         if self._undecided:
             self._undecided.clear()
-            self._changed()
+            self._on_change()
 
     def _group_of(self, resource: str) -> str:
         return next((group for group, run in self._decisions.runs.items() if resource in run.resources), "")
@@ -383,18 +387,18 @@ class HostConnections:
             specified |= connection.running | connection.previous_running
         return frozenset(specified)
 
-    def _contact_lost(self, host: str) -> None:
+    def _on_contact_lost(self, host: str) -> None:
         self._waiting_inventories.pop(host, None)
         self._decide()  # afterwards, the states of the resources count as unknown
-        if host == SHARED:
+        if host == SHARED_HOST:
             self._decisions.update_shared_host(ready=False)
         elif host in self._connections:
-            self._decisions.update_own_host(host, known=False)
+            self._decisions.update_dedicated_host(host, known=False)
         for resource in self._resources_of(host):
             self._delayed_reports.pop(resource, None)  # the next report of all resources shows the state
-        self._decisions.contact_lost(self._resources_of(host))
+        self._decisions.on_contact_lost(self._resources_of(host))
 
-    def _inventory_received(self, host: str, current: frozenset[str]) -> None:
+    def _on_inventory(self, host: str, current: frozenset[str]) -> None:
         """Process a host's inventory. Resources that are not in it have stopped.
 
         That is certain, because the sentinel restarts a host only after everything that its predecessor started is
@@ -404,11 +408,11 @@ class HostConnections:
         if not host.startswith(PREVIOUS_PREFIX) and self._previous_hosts_missing():
             self._waiting_inventories[host] = current
             return
-        if host == SHARED:
+        if host == SHARED_HOST:
             self._decisions.hosts_ready = True
             self._decisions.update_shared_host(ready=True)
         else:
-            self._decisions.update_own_host(host, known=True)
+            self._decisions.update_dedicated_host(host, known=True)
         elsewhere = {
             resource
             for name, connection in self._connections.items()
@@ -416,17 +420,17 @@ class HostConnections:
             for resource in connection.running
         }
         self._decisions.view.all_dirty = True
-        self._decisions.host_connected(self._resources_of(host))
-        self._decisions.host_lost(self._resources_of(host) - current - elsewhere)
+        self._decisions.on_host_connected(self._resources_of(host))
+        self._decisions.on_host_lost(self._resources_of(host) - current - elsewhere)
         for resource in current:
             if resource not in self._decisions.view.resources and not self._group_of(resource):
                 # The resource was deleted while no daemon was running to stop it.
                 self._connections[host].close(
                     resource, deleted=stored_id(resource) not in self._decisions.view.resources
                 )
-        self.notices.send_missed_changes(self._connections[host])
+        self.notifier.send_missed_changes(self._connections[host])
         self._undecided.clear()
-        self._changed()
+        self._on_change()
         self._take_waiting_inventories()
         if not current:
             self.stop_unused_hosts()
@@ -434,13 +438,13 @@ class HostConnections:
     def _take_waiting_inventories(self) -> None:
         if self._waiting_replicas and not self._previous_hosts_missing():
             replicas, self._waiting_replicas = frozenset(self._waiting_replicas), set()
-            self._decisions.host_connected(replicas)
+            self._decisions.on_host_connected(replicas)
             self._decisions.view.all_dirty = True
-            self._changed()
+            self._on_change()
         if self._waiting_inventories and not self._previous_hosts_missing():
             waiting, self._waiting_inventories = self._waiting_inventories, {}
             for host, current in waiting.items():
-                self._inventory_received(host, current)
+                self._on_inventory(host, current)
 
     def _previous_hosts_missing(self) -> bool:
         """Return True if a host of a previous release has not reported its resources yet."""

@@ -32,12 +32,12 @@ def working_addresses() -> frozenset[str] | None:
 
 
 class LinkWait:
-    """Waits for the links of this node after a start. `ready` is called once, when the node may form a cluster."""
+    """Waits for the links of this node after a start. `on_ready` is called once, when the node may form a cluster."""
 
     def __init__(
         self,
         context: NodeContext,
-        ready: Callable[[], None],
+        on_ready: Callable[[], None],
         working: Callable[[], frozenset[str] | None] = working_addresses,
     ) -> None:
         self.missing: tuple[str, ...] = ()
@@ -46,7 +46,7 @@ class LinkWait:
         self._addresses = {name: at for name, at in context.own_spec().addresses.items() if name not in quiet}
         self._timeout_s = context.settings.link_wait_s
         self._working = working
-        self._ready = ready
+        self._on_ready = on_ready
 
     @property
     def problem(self) -> Problem | None:
@@ -68,7 +68,7 @@ class LinkWait:
         return not self.missing
 
     async def run(self) -> None:
-        """Wait until all links are up, but not longer than `link_wait_s`. Then call `ready`."""
+        """Wait until all links are up, but not longer than `link_wait_s`. Then call `on_ready`."""
         if not self.check():
             log.info(
                 "links",
@@ -83,7 +83,7 @@ class LinkWait:
             else:
                 log.info("links", detail=f"this node continues; missing networks: {', '.join(self.missing)}")
                 self.missing = ()
-        self._ready()
+        self._on_ready()
 
 
 def missing(addresses: Mapping[str, str], usable_addresses: frozenset[str]) -> tuple[str, ...]:

@@ -21,7 +21,7 @@ from quorate.node.log import log
 from quorate.node.service.run_loop import RunLoop
 from quorate.node.service.shutdown import Shutdown, destroyed_suffix
 
-WAIT_S: Final = 30.0
+UNLIST_TIMEOUT_S: Final = 30.0
 """How long an evicted node waits, after it has left, for the store to unlist it.
 
 After that the cluster removes the node without its help, if it can continue without the node's vote."""
@@ -46,20 +46,20 @@ class OwnEviction:
         context = self._context
         if self.unlisted:
             self._handle_unlisted()
-        elif destroyed_suffix(self._context) and not self._shutdown.under_way:
+        elif destroyed_suffix(self._context) and not self._shutdown.in_progress:
             name = context.saved_cluster.cluster.name
             log.warning(
                 "cluster destroyed", detail=f"cluster {name} is being destroyed; this node stops and keeps its files"
             )
             self._run_loop.spawn(self._shutdown.run())
-        elif may_leave(context.view, context.node) and context.is_up() and not self._shutdown.under_way:
+        elif may_leave(context.view, context.node) and context.is_up() and not self._shutdown.in_progress:
             log.info("own eviction", detail="this node is evicted: it leaves the cluster")
             self._run_loop.spawn(self._shutdown.run(after=self.wait_unlisted))
 
     async def wait_unlisted(self) -> None:
         """Wait until the cluster no longer lists this node. Its etcd member keeps running meanwhile."""
         try:
-            async with asyncio.timeout(WAIT_S):
+            async with asyncio.timeout(UNLIST_TIMEOUT_S):
                 while not self.unlisted:
                     await self._context.stepped()
         except TimeoutError:
@@ -71,7 +71,7 @@ class OwnEviction:
         context = self._context
         eviction = context.view.evicted.get(context.node)
         if eviction is not None:
-            self.evicted(eviction.record)
+            self.on_evicted(eviction.record)
         elif not self._has_reported:
             self._has_reported = True
             name = context.saved_cluster.cluster.name
@@ -84,18 +84,18 @@ class OwnEviction:
                 "quorate node cleanup --yes",
             )
 
-    def evicted(self, record: EvictedNode) -> None:
+    def on_evicted(self, record: EvictedNode) -> None:
         """Stop this node and archive its state directory, because the cluster reports that it was evicted."""
         if self._has_reported:
             return
         self._has_reported = True
         context = self._context
         name = context.saved_cluster.cluster.name
-        evicted = f"this node, {record.name}, was evicted from cluster {name} at {record.at}"
+        on_evicted = f"this node, {record.name}, was evicted from cluster {name} at {record.at}"
         by = (record.author or "somebody") + (f" ({record.reason})" if record.reason else "")
         log.warning(
             "own eviction",
-            detail=f"{evicted} by {by}",
+            detail=f"{on_evicted} by {by}",
             code="node_evicted",
             where=str(context.file_paths.state),
             remedy="the state directory of this machine was renamed and kept; to let the machine join again: quorate "

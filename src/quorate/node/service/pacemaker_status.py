@@ -35,7 +35,7 @@ def pacemaker_status(view: ClusterView, group: str, primaries: Collection[str]) 
     """
     up = view.authority.up()
     nodes = [
-        f'<node name={quoteattr(known.record.name)} id="{node}" online="{_word(node in up)}" standby="false" '
+        f'<node name={quoteattr(known.record.name)} id="{node}" online="{_xml_bool(node in up)}" standby="false" '
         f'unclean="false" type="member"/>'
         for node, known in sorted(view.nodes.items())
     ]
@@ -43,7 +43,7 @@ def pacemaker_status(view: ClusterView, group: str, primaries: Collection[str]) 
     for spec in sorted(view.resources_of.get(group, {}).values(), key=lambda spec: spec.id):
         own = _owner_instance(view, spec, "Promoted" if spec.is_replicated or spec.id in primaries else "Started")
         for instance in (own, *_standbys(view, spec)):
-            resources += _described(view, spec, instance)
+            resources += _resource_xml(view, spec, instance)
     lines = ("<pacemaker-result>", "<nodes>", *nodes, "</nodes>", "<resources>", *resources, "</resources>")
     return "\n".join((*lines, '<status code="0" message="OK"/>', "</pacemaker-result>", "")).encode()
 
@@ -76,17 +76,17 @@ def _standbys(view: ClusterView, spec: ResourceSpec) -> Iterator[ResourceInstanc
             yield ResourceInstance(node, "Unpromoted")
 
 
-def _described(view: ClusterView, spec: ResourceSpec, instance: ResourceInstance) -> Iterator[str]:
+def _resource_xml(view: ClusterView, spec: ResourceSpec, instance: ResourceInstance) -> Iterator[str]:
     active = instance.node != 0
     yield (
         f'<resource id={quoteattr(agent_instance(spec.id))} resource_agent={quoteattr(spec.type)} role="{instance.role}" '
-        f'active="{_word(active)}" orphaned="false" blocked="false" managed="true" '
-        f'failed="{_word(instance.failed)}" nodes_running_on="{int(active)}">'
+        f'active="{_xml_bool(active)}" orphaned="false" blocked="false" managed="true" '
+        f'failed="{_xml_bool(instance.failed)}" nodes_running_on="{int(active)}">'
     )
     if active:
         yield f'<node name={quoteattr(node_name(view, instance.node))} id="{instance.node}" cached="true"/>'
     yield "</resource>"
 
 
-def _word(value: object) -> str:
+def _xml_bool(value: object) -> str:
     return "true" if value else "false"

@@ -29,11 +29,11 @@ class PeerEndpoints:
         """The nodes whose heartbeats show a working etcd member, while this node cannot reach the store."""
         self._replaced: frozenset[int] = frozenset()
 
-    def announce(self) -> None:
+    def publish(self) -> None:
         """Send changed node addresses to the sentinel, and update the etcd client's endpoints."""
         context = self._context
         nodes, view = context.nodes(), context.view
-        quiet = context.quiet_networks()
+        quiet = context.non_heartbeat_networks()
         peers = channel.Peers(
             {spec.node: {n: a for n, a in spec.addresses.items() if n not in quiet} for spec in nodes},
             {spec.node: spec.fabric_address for spec in nodes},
@@ -43,9 +43,9 @@ class PeerEndpoints:
         if peers != self._last_sent and context.connected:
             self._last_sent = peers
             context.send_to_sentinel(peers)
-        self.use_endpoints()
+        self.update_endpoints()
 
-    def heard_changed(self) -> None:
+    def on_report(self) -> None:
         """Reorder the etcd endpoints if the set of nodes that the sentinel hears has changed."""
         context = self._context
         heard = {one.peer.node for one in context.heard() if not one.silent}
@@ -55,9 +55,9 @@ class PeerEndpoints:
         replaced = frozenset(one.peer.node for one in on_older_timeline(context.known_epoch, context.heard()))
         if (silent_nodes, working, replaced) != (self._silent_nodes, self._working, self._replaced):
             self._silent_nodes, self._working, self._replaced = silent_nodes, working, replaced
-            self.use_endpoints()
+            self.update_endpoints()
 
-    def use_endpoints(self) -> None:
+    def update_endpoints(self) -> None:
         """Update the etcd client's endpoints. Doubtful members, such as those of unreachable nodes, are tried last."""
         context = self._context
         specs = {spec.node: spec.client_url for spec in context.nodes()}

@@ -41,7 +41,7 @@ class NodeProblems(LocalValue):
         """Return all current problems of this node."""
         background = self.background
         waits = None if self.context.is_up() else self.links.problem
-        silence, reported = self._silence(), self.context.view.store_member_status(self.context.node)
+        silence, reported = self._store_unreachable(), self.context.view.store_member_status(self.context.node)
         found = (
             background.certificate.problem,
             self._clock() if silence is not None else None,
@@ -68,12 +68,12 @@ class NodeProblems(LocalValue):
             *(problem for problem in found if problem is not None),
         )
 
-    def _silence(self) -> Problem | None:
+    def _store_unreachable(self) -> Problem | None:
         """Return a problem with its remedy if the store does not respond."""
         context, report = self.context, self.context.report
         lease_over = report is not None and report.lease_until <= boot_time_s()
         nodes, own, age = context.nodes(), context.own_spec(), self.background.member_age
-        lost = lost_addresses(own.addresses, context.quiet_networks(), working_addresses())
+        lost = lost_addresses(own.addresses, context.non_heartbeat_networks(), working_addresses())
         runs = "etcd" in context.processes
         voters = frozenset(spec.node for spec in nodes if spec.votes)
         voters |= {QUORUM_VOTER} if context.quorum_spec.votes else set()
@@ -84,10 +84,10 @@ class NodeProblems(LocalValue):
             context.heard(),
             nodes=[spec.node for spec in nodes],
             voters=voters,
-            has_data=bool(own.weight) and not age.is_damaged and context.file_paths.store.exists(),
-            is_blocked=age.stopped is not None
+            has_data=bool(own.weight) and not age.is_corrupt and context.file_paths.store.exists(),
+            is_blocked=age.blocked_by is not None
             or self.light.has_forbidden_start
-            or (age.is_damaged and any(one.log and not one.silent for one in context.heard())),
+            or (age.is_corrupt and any(one.log and not one.silent for one in context.heard())),
         )
         if forcing is not None and lease_over and not lost:
             remedy = f"{remedy}. {force_quorum_remedy(forcing, nodes)}"

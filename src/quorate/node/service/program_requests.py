@@ -21,18 +21,18 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.disk_claims import claim_disks
-from quorate.node.tasks.group_keys import ATTRIBUTES, KEYS, GroupKeys
+from quorate.node.tasks.group_keys import ATTRIBUTES_PATH, KEYS_PATH, GroupKeys
 from quorate.ports.store import StoreError, StoreUnavailable
 from quorate.runtime.threads import Pool, belonging_to, in_thread
 from quorate.wire.host_channel import RequestToCluster
 from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, refusal
 
-STATUS: Final = "/v1/pacemaker-status"
-LOCKS: Final = "/v1/locks"
+STATUS_PATH: Final = "/v1/pacemaker-status"
+LOCKS_PATH: Final = "/v1/locks"
 TIMEOUT_S: Final = 8.0
 """The timeout of a request. The resource host waits a little longer."""
 RETRY_S: Final = 0.2
-THREADS: Final = 8
+MAX_THREADS: Final = 8
 """The maximum number of threads for the requests of all programs."""
 
 
@@ -50,7 +50,7 @@ class ProgramRequests:
         self._locks = locks
         self._locks_known = locks_known
         self._keys = GroupKeys(context)
-        self._threads = Pool(THREADS)
+        self._threads = Pool(MAX_THREADS)
 
     async def handle(self, host: str, message: RequestToCluster) -> ProgramAnswer | None:
         """Return the response, or None if the resource host should retry soon."""
@@ -64,7 +64,7 @@ class ProgramRequests:
             return refusal(500, error("program_database_silent", problem=repr(fault)))
 
     async def _handle(self, host: str, message: RequestToCluster) -> ProgramAnswer | None:
-        if message.request.method == "DELETE" and message.request.path.startswith(LOCKS):
+        if message.request.method == "DELETE" and message.request.path.startswith(LOCKS_PATH):
             # A resource host also sends this after a resource has stopped, when its assignment is often over.
             self._locks.release(host, message.resource_id, _lock_name(message))
             return DONE
@@ -76,10 +76,10 @@ class ProgramRequests:
         stands_by = known.record.is_replicated and message.token < assignment.record.number
         if message.token != assignment.record.number and not (stands_by and _is_open_to_standbys(message)):
             return None
-        if message.request.path.startswith(LOCKS):
+        if message.request.path.startswith(LOCKS_PATH):
             return self._handle_lock(host, message) if self._locks_known() else None
         async with asyncio.timeout(TIMEOUT_S):
-            if message.request.path == STATUS:
+            if message.request.path == STATUS_PATH:
                 from quorate.node.service.pacemaker_status import pacemaker_status  # few nodes have OCF agents
 
                 view = self._context.view
@@ -88,8 +88,8 @@ class ProgramRequests:
                 primaries = await in_thread(self._primaries, tuple(view.resources_of[group].values()))
                 return ProgramAnswer(body=pacemaker_status(view, group, primaries))
             handler = self._keys.handle
-            if message.request.path.startswith(ATTRIBUTES):
-                handler = functools.partial(self._keys.handle_attribute, stands_by=stands_by)
+            if message.request.path.startswith(ATTRIBUTES_PATH):
+                handler = functools.partial(self._keys.handle_attribute, is_standby=stands_by)
             while True:
                 try:
                     if message.request.path == DISKS:
@@ -128,9 +128,11 @@ class ProgramRequests:
 def _is_open_to_standbys(message: RequestToCluster) -> bool:
     """Return True if a standby may send this request: it only reads, or changes its own node's attributes."""
     path = message.request.path
-    return path.startswith((STATUS, ATTRIBUTES)) or (message.request.method == "GET" and path.startswith(KEYS))
+    return path.startswith((STATUS_PATH, ATTRIBUTES_PATH)) or (
+        message.request.method == "GET" and path.startswith(KEYS_PATH)
+    )
 
 
 def _lock_name(message: RequestToCluster) -> str:
     """Return the lock name in a request's path, or "" if there is none."""
-    return message.request.path.removeprefix(LOCKS).removeprefix("/")
+    return message.request.path.removeprefix(LOCKS_PATH).removeprefix("/")

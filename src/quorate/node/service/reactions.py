@@ -46,29 +46,29 @@ class Reactions(LocalValue):
     intervals: HeartbeatIntervals
     peers: PeerEndpoints
 
-    def changed(self, batch: WatchBatch | None) -> None:
+    def on_change(self, batch: WatchBatch | None) -> None:
         """React to store changes. `batch` is None after a full reload of the store."""
         if batch is not None and not batch.changes:  # only a progress notification
             self.context.cache_updated_at = boot_time_s()
-            self.run_loop.look()
+            self.run_loop.step_if_needed()
             return
         if batch is None:
             # The other nodes have a majority without this node's member, so the member may start now.
             if self.context.prevents_quorum:
                 self.run_loop.spawn(self.member.start())
             self.hosts.start(self.run_loop.tasks)
-        self.hosts.notices.changed(None if batch is None else (change.key for change in batch.changes))
+        self.hosts.notifier.on_change(None if batch is None else (change.key for change in batch.changes))
         self.context.cache_updated_at = boot_time_s()
         self.decisions.clear_stopping()
-        if self.decisions.being_stopped and not self.shutdown.under_way:
+        if self.decisions.being_stopped and not self.shutdown.in_progress:
             self.run_loop.spawn(self.shutdown.run())  # a previous daemon of this incarnation began the stop
         self.own_eviction.check()
         if not self.own_eviction.unlisted:
             if batch is None or any(change.key.startswith(keys.SPEC_RESOURCE) for change in batch.changes):
                 self.hosts.stop_unused_hosts()
             if batch is None or any(_affects_nodes(change.key) for change in batch.changes):
-                self.intervals.check()
-                self.peers.announce()
+                self.intervals.update()
+                self.peers.publish()
                 self._save_cluster()
         self.run_loop.step()
 

@@ -24,10 +24,10 @@ from quorate.ports.store import Compacted, StoreError, StoreUnavailable
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
-READ_PAUSE_S: Final = 0.1
+READ_RETRY_S: Final = 0.1
 READ_TIMEOUT_S: Final = 1.0
-READ_LONGEST_S: Final = 16.0
-FOREIGN_PAUSE_S: Final = 5.0
+MAX_READ_TIMEOUT_S: Final = 16.0
+FOREIGN_RETRY_S: Final = 5.0
 """Seconds between attempts to read a store that this node cannot use. Only an administrator can fix that."""
 SCHEMA: Final = b'{"version":2}'
 """The schema version of the records. It rises only if this software cannot read existing stores."""
@@ -54,8 +54,8 @@ class Watcher:
                 continue
             except StoreError as problem:
                 log.retry("replication", detail=f"the cluster database cannot be read: {problem}")
-                self._timeout_s = min(2 * self._timeout_s, READ_LONGEST_S)  # a large store may need more time
-                await asyncio.sleep(READ_PAUSE_S)
+                self._timeout_s = min(2 * self._timeout_s, MAX_READ_TIMEOUT_S)  # a large store may need more time
+                await asyncio.sleep(READ_RETRY_S)
 
     async def _read_and_watch(self) -> None:
         """Read the whole store, then apply every change until the watch ends. Raises StoreError."""
@@ -63,7 +63,7 @@ class Watcher:
         snapshot = await store.read(prefixes=keys.CACHED, timeout_s=self._timeout_s)
         self._timeout_s = READ_TIMEOUT_S
         if (schema := snapshot.get(keys.SCHEMA)) is None:
-            await self.write_first_content()
+            await self.initialize_store()
             return
         if schema.value != SCHEMA:
             log.error(
@@ -73,17 +73,17 @@ class Watcher:
                 code="schema_differs",
                 remedy="install the release that the other nodes have",
             )
-            await asyncio.sleep(FOREIGN_PAUSE_S)
+            await asyncio.sleep(FOREIGN_RETRY_S)
             return
         if self._is_replaced(snapshot):
             raise StoreUnavailable("the member that responded has the data from before a forced quorum")
         formed = self._context.file_paths.cluster_formed
         if not formed.exists():  # from now on, a missing data directory means data loss
             await in_thread(write_file, formed, self._context.identity.cluster_id.encode())
-        self._decisions.read_all(snapshot.position, snapshot.items, sent_at)
+        self._decisions.on_full_read(snapshot.position, snapshot.items, sent_at)
         self._notify(None)
         async for batch in store.watch("", after_revision=snapshot.position.revision):
-            self._decisions.watched(batch.position, batch.changes)
+            self._decisions.on_watch(batch.position, batch.changes)
             self._notify(batch)
 
     def _is_replaced(self, snapshot: StoreSnapshot) -> bool:
@@ -98,7 +98,7 @@ class Watcher:
         for listener in self._listeners:
             listener(batch)
 
-    async def write_first_content(self) -> None:
+    async def initialize_store(self) -> None:
         """Write what `quorate cluster create` chose to an empty store. Raises StoreError.
 
         If this cluster's store had content before, the empty one is foreign or was wiped. Then only log a warning.
@@ -112,7 +112,7 @@ class Watcher:
                 where=str(file_paths.store),
                 remedy="restore the etcd data directory of this node",
             )
-            await asyncio.sleep(FOREIGN_PAUSE_S)
+            await asyncio.sleep(FOREIGN_RETRY_S)
             return
         writes: list[Write] = [Put(keys.SCHEMA, SCHEMA), Put(keys.SPEC_CLUSTER, encode(saved.cluster))]
         for spec in saved.nodes:

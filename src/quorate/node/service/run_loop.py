@@ -16,19 +16,19 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.service.decision_log import DecisionLog
-from quorate.node.service.decisions.loop import QUIET_STEP_S, DaemonDecisions
+from quorate.node.service.decisions.loop import IDLE_STEP_S, DaemonDecisions
 from quorate.node.service.decisions.outputs import (
-    Decided,
+    AssignmentDecided,
+    GroupSettled,
     HostCommand,
     NeedHost,
     Prepare,
     ReplicaOrder,
-    Settled,
     StoreRequest,
 )
 from quorate.node.service.forced_elsewhere import abandon_replaced_store
 from quorate.node.service.hosts import HostConnections
-from quorate.node.store_client import carry_out
+from quorate.node.store_client import execute_request
 from quorate.node.tasks.checkpoints import CheckpointTask
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import Pool, belonging_to
@@ -106,15 +106,15 @@ class RunLoop:
             if self._context.cache_updated_at:
                 self._decisions.clear_stopping()  # the write may have failed, and nothing else would repeat it
             now = boot_time_s()
-            if self._decisions.needs_step(now) or now - self._stepped_at >= QUIET_STEP_S:
+            if self._decisions.needs_step(now) or now - self._stepped_at >= IDLE_STEP_S:
                 if now - self._stepped_at >= self._context.timings.heartbeat_s:
                     self.step()
                 await asyncio.sleep(self._context.timings.heartbeat_s)
             else:
-                self._show_progress(now)
+                self._report_progress(now)
                 await asyncio.sleep(self._context.timings.progress_interval_s)
 
-    def _show_progress(self, now: float) -> None:
+    def _report_progress(self, now: float) -> None:
         """Report progress to the sentinel, unless that was just done.
 
         The sentinel replies with a report only once per heartbeat interval, so more messages would only wake it.
@@ -124,7 +124,7 @@ class RunLoop:
             self._progress_at = now
             self._context.send_to_sentinel(channel.Progress())
 
-    def look(self) -> None:
+    def step_if_needed(self) -> None:
         """Take a step if something has changed or is due."""
         if self._decisions.needs_step(boot_time_s()):
             self.step()
@@ -152,7 +152,7 @@ class RunLoop:
         self._stepping, self._stepped_at = True, boot_time_s()
         try:
             self._decisions.step(self._stepped_at)
-            for output in self._decisions.take():
+            for output in self._decisions.take_outputs():
                 match output:
                     case Order() | SuspendLimits():
                         self._context.send_to_sentinel(output)
@@ -160,27 +160,27 @@ class RunLoop:
                         self._context.send_to_sentinel(output)
                         self.lease_is_safe.set()
                     case StoreRequest():
-                        self.spawn(self._carry_out(output))
+                        self.spawn(self._execute_request(output))
                     case HostCommand(command=BringOnline() as command) if self._checkpoints.needs_restore(command):
                         self.spawn(self._checkpoints.bring_online(command))
                     case HostCommand(command=command):
-                        self._hosts.command(command)
+                        self._hosts.send_command(command)
                     case ReplicaOrder() as order:
-                        self._hosts.tell_replica(order)
+                        self._hosts.send_replica_order(order)
                     case Prepare(group=group):
                         self._hosts.prepare(tuple(self._context.view.resources_of.get(group, {}).values()))
                     case NeedHost(host=host):
                         self._hosts.connection(host)
-                    case Settled(group=group, online=online):
+                    case GroupSettled(group=group, online=online):
                         with self._context.supervisor.contained("decision log"):
-                            self._log.settled(group, online=online)
+                            self._log.log_group_state(group, online=online)
                     case RuleNote(rule=rule, branch=branch, node=node, detail=detail):
                         with self._context.supervisor.contained("decision log"):
-                            self._log.noted(rule, branch, node, detail)
-                    case Decided(assignment=assignment):
+                            self._log.log_rule(rule, branch, node, detail)
+                    case AssignmentDecided(assignment=assignment):
                         with self._context.supervisor.contained("decision log"):
-                            self._log.decided(assignment)
-            self._show_progress(boot_time_s())
+                            self._log.log_assignment(assignment)
+            self._report_progress(boot_time_s())
         finally:
             self._stepping = False
             self._context.wake_waiting_tasks()
@@ -189,15 +189,15 @@ class RunLoop:
     async def _exit_when_saved(self) -> None:
         with contextlib.suppress(TimeoutError):  # the next daemon hears the same heartbeats
             async with asyncio.timeout(self._context.timings.hang_limit_s):
-                await self._context.saved_cluster_file.settled()
+                await self._context.saved_cluster_file.flush()
         self.ended.set()
 
-    def command_not_sent(self, spec: ResourceSpec, why: str) -> None:
+    def on_command_not_sent(self, spec: ResourceSpec, why: str) -> None:
         """Record that a delayed command to bring a resource online was not sent.
 
         `why` has the reason if the resource has failed. Otherwise `why` is empty.
         """
-        self._decisions.command_not_sent(spec, why)
+        self._decisions.on_command_not_sent(spec, why)
         self.step()
 
     def _set_timer(self) -> None:
@@ -212,9 +212,11 @@ class RunLoop:
 
     def _timer_fired(self) -> None:
         self._timer = None
-        self.look()
+        self.step_if_needed()
 
-    async def _carry_out(self, output: StoreRequest) -> None:
-        outcome = await carry_out(self._context.store, output.request, self._context.timings, output.patience)
-        self._decisions.outcome(output.id, outcome, boot_time_s())
+    async def _execute_request(self, output: StoreRequest) -> None:
+        outcome = await execute_request(
+            self._context.store, output.request, self._context.timings, output.timeout_factor
+        )
+        self._decisions.on_outcome(output.id, outcome, boot_time_s())
         self.step()

@@ -62,7 +62,7 @@ class SentinelConnection:
         await self._writer.wait_closed()
 
 
-class SentinelMessages(LocalValue):
+class SentinelDispatcher(LocalValue):
     """Dispatches the sentinel's messages to the daemon's components."""
 
     context: NodeContext
@@ -84,9 +84,9 @@ class SentinelMessages(LocalValue):
         async for message, is_newest in connection.messages():
             match message:
                 case Report():
-                    self._reported(message)
+                    self._on_report(message)
                     if is_newest:  # with a step per report, a lagging daemon would never catch up
-                        self.run_loop.look()
+                        self.run_loop.step_if_needed()
                     continue
                 case channel.StopNode():
                     self.run_loop.spawn(self.shutdown.run())
@@ -95,29 +95,29 @@ class SentinelMessages(LocalValue):
                 case channel.Processes(running=running, request=request, cannot_suspend=why):
                     membership = self.context.membership
                     membership.software = replace(membership.software, cannot_suspend=why)
-                    self.upgrade.replaced(request)
+                    self.upgrade.on_reexec(request)
                     self.context.processes = running
-                    self.member_health.process(running.get("etcd", 0))
-                    self.hosts.running(running)
+                    self.member_health.set_pid(running.get("etcd", 0))
+                    self.hosts.on_processes(running)
                 case channel.Paths(paths=paths, duplicate_nodes=duplicate_nodes):
                     self.context.view.stalled_daemons = message.stalled_services
                     if has_path_recovered(self.decisions.paths, paths):
                         self.hosts.announce_addresses()
-                    self.decisions.paths_measured(paths, duplicate_nodes)
+                    self.decisions.on_paths(paths, duplicate_nodes)
             self.run_loop.step()
         log.warning("sentinel connection", detail="the connection to the sentinel was lost, so the daemon exits")
         self.run_loop.ended.set()
 
-    def _reported(self, report: Report) -> None:
+    def _on_report(self, report: Report) -> None:
         context = self.context
         context.report = report
         view = context.view
         before = view.suspended_nodes, view.suspended_groups, view.lapsed_nodes, view.ending_nodes
-        self.decisions.report(report)
+        self.decisions.on_report(report)
         if before != (view.suspended_nodes, view.suspended_groups, view.lapsed_nodes, view.ending_nodes):
             with context.supervisor.contained("events"):
                 self.states_changed()
-        self.peers.heard_changed()
+        self.peers.on_report()
         if report.lease_until:
             context.measurements.lease_left_s.note(max(0.0, report.lease_until - report.now), report.now)
         if context.cache_updated_at and report.lease_until - report.now > context.timings.renew_margin_s:

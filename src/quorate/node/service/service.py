@@ -24,7 +24,7 @@ from quorate.node.etcd.member_rebuild import MemberRebuild
 from quorate.node.etcd.member_timings import MemberTimingsTask
 from quorate.node.etcd.member_version import MemberVersionTask
 from quorate.node.etcd.voters import VoterTask
-from quorate.node.log import LibraryLog, log
+from quorate.node.log import LibraryLogHandler, log
 from quorate.node.quorum.light_witness import LightWitnessTask
 from quorate.node.quorum.quorum_resource import QuorumResourceTask
 from quorate.node.service.api_context import ApiContext
@@ -43,7 +43,7 @@ from quorate.node.service.program_requests import ProgramRequests
 from quorate.node.service.reactions import Reactions
 from quorate.node.service.replication import Watcher
 from quorate.node.service.run_loop import RunLoop
-from quorate.node.service.sentinel_connection import SentinelConnection, SentinelMessages
+from quorate.node.service.sentinel_connection import SentinelConnection, SentinelDispatcher
 from quorate.node.service.shutdown import Shutdown
 from quorate.runtime.clock import boot_time_s
 
@@ -63,19 +63,19 @@ class Daemon:
         )
         decision_log = DecisionLog(context.view)
         self._run_loop = run_loop = RunLoop(context, decisions, decision_log)
-        self._links = LinkWait(context, self._links_up)
+        self._links = LinkWait(context, self._on_links_up)
         context.membership.links_up = self._links.check()
         self._peers = PeerEndpoints(context, lambda: self._background.member_health.trusted)
         intervals = HeartbeatIntervals(context)
         self._light = LightWitnessTask(context)
-        self._quorum = QuorumResourceTask(context, self._peers.use_endpoints)
-        self._votes = VoterTask(context, record_open=self._light.record_open)
+        self._quorum = QuorumResourceTask(context, self._peers.update_endpoints)
+        self._votes = VoterTask(context, record_open=self._light.why_record_open)
         self._hosts = HostConnections(
             directory=file_paths.hosts,
-            loop=decisions,
-            changed=run_loop.step,
+            decisions=decisions,
+            on_change=run_loop.step,
             send_to_sentinel=context.send_to_sentinel,
-            logged=decision_log.resource,
+            on_log=decision_log.resource,
             restarts=context.measurements.restarts,
         )
         shutdown = Shutdown(
@@ -92,7 +92,7 @@ class Daemon:
             secret_keys=read_keyring_file(file_paths.secret_keys),
             paths=lambda: decisions.paths,
             problems=lambda: self._problems.all(),  # noqa: PLW0108 - created below
-            votes_waiting=lambda: self._votes.waiting,
+            votes_waiting=lambda: self._votes.wait_reason,
             stop_node=lambda: run_loop.spawn(shutdown.run()),
             hosts=self._hosts,
         )
@@ -107,7 +107,7 @@ class Daemon:
             listeners=self._api,
             own_eviction=own_eviction,
             quorum=self._quorum,
-            is_stopping=lambda: shutdown.under_way,
+            is_stopping=lambda: shutdown.in_progress,
         )
         self._problems = NodeProblems(
             context,
@@ -123,7 +123,7 @@ class Daemon:
         ).handle
         age = self._background.member_age
         self._member = LocalMember(
-            context, may_vote=self._votes.may_vote, may_start=age.may_start, on_archived=age.member_removed
+            context, may_vote=self._votes.may_vote, may_start=age.may_start, on_archived=age.on_member_removed
         )
         self._rebuild = MemberRebuild(context, age, api, self._member)
         reactions = Reactions(
@@ -140,9 +140,9 @@ class Daemon:
         self._watcher = Watcher(
             context,
             decisions=decisions,
-            listeners=(reactions.changed, self._background.changed),
+            listeners=(reactions.on_change, self._background.on_change),
         )
-        self._messages = SentinelMessages(
+        self._messages = SentinelDispatcher(
             context,
             run_loop=run_loop,
             decisions=decisions,
@@ -151,11 +151,11 @@ class Daemon:
             shutdown=shutdown,
             member_health=self._background.member_health,
             upgrade=self._background.upgrade,
-            states_changed=lambda: self._api.changed(None),
+            states_changed=lambda: self._api.on_change(None),
         )
-        self._peers.use_endpoints()
+        self._peers.update_endpoints()
 
-    def _links_up(self) -> None:
+    def _on_links_up(self) -> None:
         self.decisions.membership.links_up = True
         self._run_loop.step_soon()
 
@@ -164,7 +164,7 @@ class Daemon:
         run_loop = self._run_loop
         connection = await SentinelConnection.connect(self.context.file_paths.sentinel_socket)
         self.context.connect(connection.send)
-        self._peers.announce()
+        self._peers.publish()
         for number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(number, run_loop.ended.set)
         async with asyncio.TaskGroup() as tasks:
@@ -209,7 +209,7 @@ class Daemon:
 def main() -> int:
     """Run the daemon until the sentinel stops it. Return an exit status."""
     file_paths = FilePaths.from_environment()
-    logging.getLogger().addHandler(LibraryLog(log))
+    logging.getLogger().addHandler(LibraryLogHandler(log))
     try:
         daemon = Daemon(file_paths)
     except Refused as refused:

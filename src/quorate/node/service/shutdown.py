@@ -49,13 +49,13 @@ class Shutdown:
         self._run_loop = run_loop
         self._decisions = decisions
         self._hand_overs = hand_overs
-        self.under_way = False
+        self.in_progress = False
 
     async def run(self, after: Callable[[], Awaitable[None]] | None = None) -> None:
         """Move groups away, take the rest offline, leave the cluster, call `after`, and exit the daemon."""
-        if self.under_way:
+        if self.in_progress:
             return
-        self.under_way = True
+        self.in_progress = True
         context = self._context
         timeout_s = context.settings.shutdown_limit_s / 2
         log.info("shutdown", detail="the node is stopping")
@@ -79,7 +79,7 @@ class Shutdown:
             async with asyncio.timeout(min(timeout_s, STORE_TIMEOUT_S)):
                 self._decisions.leave()
                 self._run_loop.step()
-                while not self._decisions.left:
+                while not self._decisions.has_left:
                     await context.stepped()
         except TimeoutError:
             log.warning("shutdown", detail="the node could not leave in time; its sentinel kills the rest")
@@ -89,7 +89,7 @@ class Shutdown:
             await self._wait_for_others(timeout_s)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(STORE_TIMEOUT_S):
-                await context.saved_cluster_file.settled()
+                await context.saved_cluster_file.flush()
         restart = context.view.node_intent(context.node).restarting
         self._run_loop.exit(stop_node=True, archive_state=destroyed_suffix(context), restart=restart)
 

@@ -45,7 +45,7 @@ from quorate.schema.support import (
 PART_BYTES: Final = 1 << 21
 """The uncompressed size of a part. A node's response is limited to 1 MiB, and logs compress tenfold."""
 PROGRAM_TIMEOUT_S: Final = 5.0
-PROGRAM_LIMIT_BYTES: Final = 32 << 20
+MAX_OUTPUT_BYTES: Final = 32 << 20
 PROGRAMS: Final = {
     "addresses.txt": ("ip", "address"),
     "routes.txt": ("ip", "route"),
@@ -66,7 +66,7 @@ JOURNAL: Final = "journal.log"
 JOURNAL_ENTRIES: Final = 5000
 """The maximum number of journal entries in a part."""
 MAX_LINES: Final = 1000
-LINE_LENGTH: Final = 500
+MAX_LINE_LENGTH: Final = 500
 """The limits of a resource's log, so that a node's response fits into 1 MiB."""
 _OWN_TIME: Final = re.compile(r"^\d{4}-\d\d-\d\dT[\d:.]+Z ")
 _PRIVATE_KEY: Final = re.compile(
@@ -119,16 +119,16 @@ class _Reader(LocalValue):
             entries = _journal(unit, maximum, f"--since=@{(max(request.after_us, 0) + 1) / 1_000_000:.6f}")
             found += (LogLine(at_us=at_us, text=text) for at_us, text in entries)
         newest = sorted(found, key=lambda line: line.at_us)[-maximum:]
-        hidden = self._mask_of([resource] if newest else [])
-        shown = (replace(line, text=without_secrets(line.text, hidden)[:LINE_LENGTH]) for line in newest)
+        mask = self._mask_of([resource] if newest else [])
+        shown = (replace(line, text=mask_secrets(line.text, mask)[:MAX_LINE_LENGTH]) for line in newest)
         return ResourceLog(lines=tuple(shown))
 
     def diagnostics(self) -> dict[str, str]:
         found = {name: _output(argv) for name, argv in PROGRAMS.items()}
         found |= {name: _content(Path(path)) for name, path in FILES.items()}
         found["node.toml"] = re.sub(r"://.*@", "://***@", _content(self._paths.settings))  # the password of a proxy
-        hidden = self._secrets()
-        return {name: without_secrets(text, hidden) for name, text in found.items() if text}
+        mask = self._secrets()
+        return {name: mask_secrets(text, mask) for name, text in found.items() if text}
 
     def logs(self) -> Iterable[LogFile]:
         for path in sorted((*self._paths.log.glob("*.log"), *self._paths.log.glob("*.log.1"))):
@@ -158,7 +158,7 @@ class _Reader(LocalValue):
         return self._part(start, text.decode(errors="replace"))
 
     def _part(self, start: int, text: str) -> LogPart:
-        clean = without_secrets(text, self._secrets())
+        clean = mask_secrets(text, self._secrets())
         return LogPart(start=start, text=gzip.compress(clean.encode()))
 
     def _secrets(self) -> SecretMask:
@@ -178,19 +178,19 @@ class _Reader(LocalValue):
         return SecretMask(part for part in found if len(part) >= LONG_BYTES)
 
 
-def without_secrets(text: str, secrets: SecretMask) -> str:
+def mask_secrets(text: str, secrets: SecretMask) -> str:
     """Return the text with these secrets and all private keys replaced by `***`."""
     return secrets.mask(_PRIVATE_KEY.sub("***", text))
 
 
 def _logged_lines(directory: Path, request: ResourceLogRequest) -> Iterator[LogLine]:
     """Yield a resource's lines from the tails of the daemon's current and rotated log, newest first."""
-    mark = f'"resource": "{request.resource}'.encode()  # an instance's ID has this prefix too
+    needle = f'"resource": "{request.resource}'.encode()  # an instance's ID has this prefix too
     for name in ("service.log", "service.log.1"):
         try:
             with (directory / name).open("rb") as log:
                 log.seek(max(0, os.fstat(log.fileno()).st_size - PART_BYTES))
-                lines = [line for line in log.read(PART_BYTES).splitlines() if mark in line]
+                lines = [line for line in log.read(PART_BYTES).splitlines() if needle in line]
         except OSError:
             continue
         for line in reversed(lines):
@@ -233,7 +233,7 @@ def _journal(unit: str, maximum: int, period: str) -> list[tuple[int, str]]:
 
 def _output(argv: tuple[str, ...]) -> str:
     try:
-        result = ChildProgram(argv, timeout_s=PROGRAM_TIMEOUT_S, max_bytes=PROGRAM_LIMIT_BYTES).run_blocking()
+        result = ChildProgram(argv, timeout_s=PROGRAM_TIMEOUT_S, max_bytes=MAX_OUTPUT_BYTES).run_blocking()
     except OSError as problem:
         return f"{argv[0]}: {problem}\n"
     if result.status is None:

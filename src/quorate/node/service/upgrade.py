@@ -37,21 +37,21 @@ REPLACEMENT_TIMEOUT_S: Final = 60.0
 """The timeout for the new release's sentinel and daemon to take over from this daemon."""
 
 
-class Refusal(Exception):
+class UpgradeRefused(Exception):
     """This node must keep its release. The message says why."""
 
 
 def installed_python(running: Path) -> str:
     """Return the installed release's Python interpreter. `running` is the running release's directory.
 
-    A node that was not installed from the package re-executes its own release. Raises Refusal if non-root users can
+    A node that was not installed from the package re-executes its own release. Raises UpgradeRefused if non-root users can
     modify the installed release: an operator could then make root execute their program.
     """
     installed = running.parent / "current" / "bin" / Path(sys.executable).name
     if not installed.exists():
         return sys.executable
     if why := change_problem(str(installed)):
-        raise Refusal(why)
+        raise UpgradeRefused(why)
     return str(installed.parent.parent.resolve() / "bin" / installed.name)
 
 
@@ -67,7 +67,7 @@ class UpgradeTask:
         self._tried_version = ""
         self._response: asyncio.Future[StateCopied] | None = None
 
-    def replaced(self, request: str) -> None:
+    def on_reexec(self, request: str) -> None:
         """Record that the sentinel has re-executed itself for this request."""
         self._replaced_for = request
         if software_of(self._context.view, self._context.node).upgrade == request:  # only the daemon has restarted
@@ -95,7 +95,7 @@ class UpgradeTask:
             request = pending_upgrade(context.view, context.node)
             is_new = request not in {"", context.membership.software.upgrade}  # a result may not be recorded yet
             if is_new and context.cache_updated_at and next_upgrade(context.view) == context.node:
-                await self._carry_out(request)
+                await self._upgrade(request)
             installed = context.membership.software.installed_version
             if context.settings.upgrade_automatically and installed not in {"", self._tried_version}:
                 self._tried_version = installed
@@ -116,14 +116,14 @@ class UpgradeTask:
             log.warning("upgrade", detail=f"this node is not upgraded yet: {problem}")
             self._tried_version = ""
 
-    async def _carry_out(self, request: str) -> None:
+    async def _upgrade(self, request: str) -> None:
         try:
             python = await in_thread(installed_python, Path(sys.prefix))
             log.info("upgrade", detail=f"this node tries to continue with {python}", operation=request)
             await self._try_programs(python)
             await self._try_state(python)
             why = (await self._call_sentinel(ReplaceProgram(python, request), REPLACEMENT_TIMEOUT_S)).problem
-        except Refusal as refusal:
+        except UpgradeRefused as refusal:
             why = str(refusal)
         log.warning("upgrade", detail=f"this node keeps its release: {why}", operation=request)
         self._report(request, why)
@@ -133,52 +133,52 @@ class UpgradeTask:
         membership.software = replace(membership.software, upgrade=request, upgrade_problem=problem)
 
     async def _try_programs(self, python: str) -> None:
-        """Have the new release import its code and read this node's files. Raises Refusal."""
+        """Have the new release import its code and read this node's files. Raises UpgradeRefused."""
         output = await _run(python, START_TIMEOUT_S, "quorate.node.service.trial_start")
         try:
             offered = decode(output.splitlines()[-1], Software, "software")
         except (CorruptData, IndexError) as problem:
-            raise Refusal(f"the next release does not say which release it is: {problem}") from problem
+            raise UpgradeRefused(f"the next release does not say which release it is: {problem}") from problem
         if why := incompatibility(self._context.view, self._context.node, offered):
-            raise Refusal(why)
+            raise UpgradeRefused(why)
 
     async def _try_state(self, python: str) -> None:
-        """Have the new release resume from a copy of the sentinel's state. Raises Refusal."""
+        """Have the new release resume from a copy of the sentinel's state. Raises UpgradeRefused."""
         response = await self._call_sentinel(CopyState())
         if response.problem:
-            raise Refusal(response.problem)
+            raise UpgradeRefused(response.problem)
         await _run(python, START_TIMEOUT_S, *await in_thread(_trial))
 
     async def _call_sentinel(
         self, message: CopyState | ReplaceProgram, timeout_s: float = RESPONSE_TIMEOUT_S
     ) -> StateCopied:
-        """Send a message to the sentinel, and return its response. Raises Refusal."""
+        """Send a message to the sentinel, and return its response. Raises UpgradeRefused."""
         self._response = asyncio.get_running_loop().create_future()
         self._context.send_to_sentinel(message)
         try:
             async with asyncio.timeout(timeout_s):
                 return await self._response
         except TimeoutError:
-            raise Refusal(f"nothing took over from this daemon within {timeout_s:.0f} s") from None
+            raise UpgradeRefused(f"nothing took over from this daemon within {timeout_s:.0f} s") from None
 
 
 def _trial() -> tuple[str, str]:
     """Return the module and argument for the dry run of the state. This imports the sentinel's code."""
-    from quorate.node.sentinel.next_program import MODULE, TRY
+    from quorate.node.sentinel.next_program import MODULE, TRY_OPTION
 
-    return MODULE, TRY
+    return MODULE, TRY_OPTION
 
 
 async def _run(python: str, timeout_s: float, module: str, *arguments: str) -> bytes:
-    """Run a module of another release and return its output. Raises Refusal with the last line of its stderr."""
+    """Run a module of another release and return its output. Raises UpgradeRefused with the last line of its stderr."""
     command = (python, *python_module(module, *arguments)[1:])
     try:
         result = await ChildProgram(command, timeout_s=timeout_s, environment=quorate_environment()).run()
     except OSError as problem:
-        raise Refusal(f"the next release cannot be tried: {problem}") from problem
+        raise UpgradeRefused(f"the next release cannot be tried: {problem}") from problem
     if result.status is None:
-        raise Refusal(f"{module} {result.summary}")
+        raise UpgradeRefused(f"{module} {result.summary}")
     if result.status:
         lines = result.errors.decode(errors="replace").strip().splitlines()
-        raise Refusal(f"the next release does not start: {lines[-1] if lines else f'status {result.status}'}")
+        raise UpgradeRefused(f"the next release does not start: {lines[-1] if lines else f'status {result.status}'}")
     return result.output

@@ -36,10 +36,10 @@ from quorate.model.versions import RELEASE
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_signer import issue_credentials, node_files
-from quorate.node.keys.key_files import first_keys, generate_keys
+from quorate.node.keys.key_files import generate_keys, initial_keys
 from quorate.node.service.resource_types import InstalledTypes
-from quorate.node.setup.install import NodeInstallation, address_problems, chosen_ports, found, machine_problems
-from quorate.node.setup.progress import ProgressReports, Report
+from quorate.node.setup.install import NodeInstallation, address_problems, install_node, machine_problems, resolve_ports
+from quorate.node.setup.progress import ProgressCallback, ProgressReporter
 
 ADMINISTRATOR: Final = "administrator"
 """The name of the first user, who creates the cluster."""
@@ -72,18 +72,18 @@ class SetupOptions(LocalValue):
 
 
 def create_cluster(
-    file_paths: FilePaths, options: SetupOptions, report: Report = lambda _: None
+    file_paths: FilePaths, options: SetupOptions, report: ProgressCallback = lambda _: None
 ) -> tuple[SavedCluster, tuple[Problem, ...]]:
     """Make this machine the first node of a new cluster. Return the cluster's records, and warnings.
 
     `report` receives the progress. Raises Refused with all problems, and then leaves no files on the machine.
     """
-    progress = ProgressReports(report)
+    progress = ProgressReporter(report)
     progress.start("check the machine", options.node_name)
-    ports, port_problems = chosen_ports(file_paths, options.ports)
+    ports, port_problems = resolve_ports(file_paths, options.ports)
     problems = machine_problems(file_paths) + port_problems
     for number, (network, address) in enumerate({**options.networks, **options.client_networks}.items()):
-        progress.go_on(network, min(10 + 5 * number, 45))
+        progress.advance(network, min(10 + 5 * number, 45))
         problems += address_problems({network: address}) if options.check_addresses else []
     cluster_id = str(uuid.uuid4())
     saved: SavedCluster | None = None
@@ -97,7 +97,7 @@ def create_cluster(
     progress.end(50)
     progress.start("create the keys", options.name)
     node = saved.nodes[0]
-    held = first_keys(generate_keys(cluster_id, 1))
+    held = initial_keys(generate_keys(cluster_id, 1))
     key = pki.generate_key()
     request = pki.create_csr(key, node.name)
     node = replace(node, public_key=pki.csr_key_hash(request))
@@ -109,7 +109,7 @@ def create_cluster(
     saved = replace(saved, nodes=(node,), users={pki.csr_key_hash(own_request): record})
     progress.end(80)
     progress.start("write the files", options.node_name)
-    found(file_paths, NodeInstallation(identity, saved, node_files(credentials, key), ports))
+    install_node(file_paths, NodeInstallation(identity, saved, node_files(credentials, key), ports))
     users = pki.select_signing_ca(held.user_authorities, held.user_authority_key.encode())
     administrator = pki.CertificateAndKey(pki.sign_user(users, own_request, record.name, record.expires_s), own_key)
     warnings = _save_administrator(held.node_authorities, administrator, options.name, node)

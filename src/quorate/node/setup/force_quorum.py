@@ -51,10 +51,10 @@ from quorate.node.context import key_prefix
 from quorate.node.etcd.member import archive_directory, etcd_binary, member_name, member_settings, never_voted_file
 from quorate.node.etcd.member_age import blocked_member_file
 from quorate.node.etcd.release_check import check_etcd_of_node, version_of
-from quorate.node.etcd.temporary_member import PeerList, listed_by, peer_list, temporary_member_certificate
-from quorate.node.quorum.light_config import light_kind, open_light
-from quorate.node.quorum.light_state import LightNoteFile
-from quorate.node.setup.force_quorum_plan import Plan
+from quorate.node.etcd.temporary_member import PeerList, fetch_members, peer_list, temporary_member_certificate
+from quorate.node.quorum.light_config import light_kind, open_witness
+from quorate.node.quorum.light_state import LightStateFile
+from quorate.node.setup.force_quorum_plan import ForceQuorumPlan
 from quorate.node.store_client import PrefixedStore, tls_context
 from quorate.ports.light_witness import WitnessLost
 from quorate.ports.store import StoreError
@@ -72,15 +72,17 @@ This can time out, because a voter may have been removed from etcd without a cha
 REMOVAL_TIMEOUT_S: Final = 60.0
 """The timeout for removing all lost voters. etcd removes a member only after all voters have been connected for 5 s."""
 STOP_TIMEOUT_S: Final = 5.0
-PAUSE_S: Final = 0.2
+POLL_INTERVAL_S: Final = 0.2
 
-Say = Callable[[str], None]
+ProgressCallback = Callable[[str], None]
 
 
 # ---------------------------------------------------------------- execution
 
 
-async def force_quorum(file_paths: FilePaths, plan: Plan, *, author: str, at: str, say: Say) -> int:
+async def force_quorum(
+    file_paths: FilePaths, plan: ForceQuorumPlan, *, author: str, at: str, report: ProgressCallback
+) -> int:
     """Force quorum as planned, and return the store's last revision. Raises Refused.
 
     No process is left running. An interrupted command can be repeated: nothing changes until the lost voters are
@@ -95,15 +97,15 @@ async def force_quorum(file_paths: FilePaths, plan: Plan, *, author: str, at: st
     directory.mkdir(parents=True, mode=0o700)
     try:
         if plan.light:
-            await _claim_witness_record(file_paths, plan, say)
+            await _claim_witness_record(file_paths, plan, report)
         async with (
-            _addresses(plan, managed=settings.manage_fabric and os.geteuid() == 0),
-            (_new_member if plan.seed else _members)(file_paths, plan, directory, settings.etcd) as running,
+            _own_addresses(plan, managed=settings.manage_fabric and os.geteuid() == 0),
+            (_run_new_member if plan.seed else _run_members)(file_paths, plan, directory, settings.etcd) as running,
             EtcdClient([plan.own.client_url], tls=tls_context(file_paths.pki)) as etcd_client,
         ):
             await _wait_for_leader(etcd_client, running)
-            say(f"the cluster database works with the data of {with_kind(plan.own.name)}")
-            await _remove_others(etcd_client, plan, say)
+            report(f"the cluster database works with the data of {with_kind(plan.own.name)}")
+            await _remove_others(etcd_client, plan, report)
             view = await _record_result(etcd_client, plan, author=author, at=at)
         await in_thread(_prepare_start, file_paths, plan, view)
         return view.position.revision
@@ -111,17 +113,17 @@ async def force_quorum(file_paths: FilePaths, plan: Plan, *, author: str, at: st
         shutil.rmtree(directory, ignore_errors=True)
 
 
-def _prepare_start(file_paths: FilePaths, plan: Plan, view: ClusterView) -> None:
+def _prepare_start(file_paths: FilePaths, plan: ForceQuorumPlan, view: ClusterView) -> None:
     """Make the next daemon use only this node's member. A lost voter could respond with the replaced store."""
     data_dir = file_paths.store / member_name(plan.own.node)
-    for note_file in (
+    for stale_file in (
         blocked_member_file(data_dir),
         never_voted_file(data_dir),
         file_paths.seen_logs,
         file_paths.read_position,
     ):
-        note_file.unlink(missing_ok=True)  # obsolete: this disk now has the cluster's data
-        fsync_directory(note_file.parent)
+        stale_file.unlink(missing_ok=True)  # obsolete: this disk now has the cluster's data
+        fsync_directory(stale_file.parent)
     nodes = tuple(known.record for _, known in sorted(view.nodes.items()))
     saved = replace(
         plan.saved_cluster, nodes=nodes, quorum=view.quorum_spec, epoch=view.authority.epoch, abandoned=False
@@ -129,33 +131,33 @@ def _prepare_start(file_paths: FilePaths, plan: Plan, view: ClusterView) -> None
     save_cluster(file_paths, saved)
 
 
-async def _claim_witness_record(file_paths: FilePaths, plan: Plan, say: Say) -> None:
+async def _claim_witness_record(file_paths: FilePaths, plan: ForceQuorumPlan, report: ProgressCallback) -> None:
     """Name this node in the light witness's record unconditionally, which blocks a lost node that starts alone."""
     spec = plan.saved_cluster.quorum
     kind = light_kind(spec)
     assert kind is not None
     cluster, node = plan.identity.cluster_id, plan.identity.node
-    note_file = LightNoteFile(file_paths.light_note)
-    await note_file.at(kind, spec.path)
+    state_file = LightStateFile(file_paths.light_state)
+    await state_file.select_witness(kind, spec.path)
     try:
-        witness = await open_light(file_paths, kind, spec.path, cluster, RECORD_TIMEOUT_S)
+        witness = await open_witness(file_paths, kind, spec.path, cluster, RECORD_TIMEOUT_S)
         previous = await witness.read()
-        if previous is None and note_file.note.seen:
+        if previous is None and state_file.state.seen:
             raise Refused([error("light_witness_empty", path=spec.path)])
         claim = f"{node}-{secrets.token_hex(8)}"
-        record = next_record(previous, note_file.note.seen, cluster=cluster, holder=node, claim=claim)
+        record = next_record(previous, state_file.state.seen, cluster=cluster, holder=node, claim=claim)
         won = await witness.swap(previous, record)
     except WitnessLost as lost:
         raise Refused([error("light_witness_silent", path=spec.path, problem=lost)]) from lost
     if not won:
         raise Refused([error("light_witness_busy", path=spec.path)])
-    await note_file.note_generation(record.generation)
-    await note_file.note_swap(alone=True)
-    say(f"the light witness names {with_kind(plan.own.name)}, so a lost node that starts alone is blocked")
+    await state_file.record_generation(record.generation)
+    await state_file.record_swap(alone=True)
+    report(f"the light witness names {with_kind(plan.own.name)}, so a lost node that starts alone is blocked")
 
 
 @contextlib.asynccontextmanager
-async def _addresses(plan: Plan, *, managed: bool) -> AsyncIterator[None]:
+async def _own_addresses(plan: ForceQuorumPlan, *, managed: bool) -> AsyncIterator[None]:
     """Add this node's and the temporary members' fabric addresses to this machine while the context is open."""
     if not managed:
         yield
@@ -173,7 +175,7 @@ async def _addresses(plan: Plan, *, managed: bool) -> AsyncIterator[None]:
         routes.close()
 
 
-class _Running(MutableState):
+class _MemberProcesses(MutableState):
     processes: list[asyncio.subprocess.Process] = []
     logs: list[Path] = []
 
@@ -199,14 +201,16 @@ class _Running(MutableState):
 
 
 @contextlib.asynccontextmanager
-async def _members(file_paths: FilePaths, plan: Plan, directory: Path, etcd: str) -> AsyncIterator[_Running]:
+async def _run_members(
+    file_paths: FilePaths, plan: ForceQuorumPlan, directory: Path, etcd: str
+) -> AsyncIterator[_MemberProcesses]:
     """Run this node's member and the temporary members while the context is open."""
     timings = PROFILES[plan.saved_cluster.cluster.profile]
     peers: PeerList = ((member_name(plan.own.node), f"{plan.own.fabric_address}:{plan.own.peer_port}"),)
     tls = temporary_member_certificate(file_paths, plan.own, plan.replaced_nodes, directory / "pki")
     jobs = [(plan.own, file_paths.store / member_name(plan.own.node))]
     jobs += [(spec, directory / member_name(spec.node)) for spec in plan.replaced_nodes]
-    async with contextlib.aclosing(_Running()) as running:
+    async with contextlib.aclosing(_MemberProcesses()) as running:
         for spec, data_dir in jobs:
             if spec is not plan.own and len(running.processes) == 1:
                 peers = await _listed_members(file_paths, plan)
@@ -220,7 +224,9 @@ async def _members(file_paths: FilePaths, plan: Plan, directory: Path, etcd: str
 
 
 @contextlib.asynccontextmanager
-async def _new_member(file_paths: FilePaths, plan: Plan, directory: Path, etcd: str) -> AsyncIterator[_Running]:
+async def _run_new_member(
+    file_paths: FilePaths, plan: ForceQuorumPlan, directory: Path, etcd: str
+) -> AsyncIterator[_MemberProcesses]:
     """Run a new etcd cluster of one member on a copy of the seed. After success, it replaces this node's member."""
     assert plan.seed is not None
     own, data_dir = plan.own, file_paths.store / member_name(plan.own.node)
@@ -237,7 +243,7 @@ async def _new_member(file_paths: FilePaths, plan: Plan, directory: Path, etcd: 
     try:
         await in_thread(shutil.rmtree, draft, ignore_errors=True)
         await in_thread(copy_for_new_cluster, plan.seed, draft)
-        async with contextlib.aclosing(_Running()) as running:
+        async with contextlib.aclosing(_MemberProcesses()) as running:
             await running.start(replace(settings, snapshot_count=1), etcd, directory)
             yield running
         await in_thread(_install, draft, data_dir)
@@ -256,30 +262,30 @@ def _install(draft: Path, data_dir: Path) -> None:
     draft.rename(data_dir)
 
 
-async def _listed_members(file_paths: FilePaths, plan: Plan) -> PeerList:
+async def _listed_members(file_paths: FilePaths, plan: ForceQuorumPlan) -> PeerList:
     """Return the member list of this node's etcd member. Raises Refused if it lists none."""
     voters = [spec.peer_url for spec in (plan.own, *plan.lost) if spec.votes]
-    found = await listed_by(file_paths, plan.own, voters, LISTED_TIMEOUT_S)
-    found = found or await listed_by(file_paths, plan.own, [plan.own.peer_url], LEADER_TIMEOUT_S)
+    found = await fetch_members(file_paths, plan.own, voters, LISTED_TIMEOUT_S)
+    found = found or await fetch_members(file_paths, plan.own, [plan.own.peer_url], LEADER_TIMEOUT_S)
     if not found:
         raise Refused([error("voters_not_reported", node=plan.own.name, limit_s=f"{LEADER_TIMEOUT_S:g}")])
     return peer_list(found)
 
 
-async def _wait_for_leader(etcd_client: EtcdClient, running: _Running) -> None:
+async def _wait_for_leader(etcd_client: EtcdClient, running: _MemberProcesses) -> None:
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(LEADER_TIMEOUT_S):
             while not running.ended():
                 with contextlib.suppress(EtcdError):
                     await etcd_client.members(timeout_s=1.0)
                     return
-                await asyncio.sleep(PAUSE_S)
+                await asyncio.sleep(POLL_INTERVAL_S)
     if ended := running.ended():
         raise Refused([error("forcing_member_ended", member=ended[0], line=ended[1])])
     raise Refused([error("no_leader", limit_s=f"{LEADER_TIMEOUT_S:g}")])
 
 
-async def _remove_others(etcd_client: EtcdClient, plan: Plan, say: Say) -> None:
+async def _remove_others(etcd_client: EtcdClient, plan: ForceQuorumPlan, report: ProgressCallback) -> None:
     """Remove all other members from etcd, the temporary ones last, because the majority needs them."""
     temporary_urls = {spec.peer_url for spec in plan.replaced_nodes}
 
@@ -296,14 +302,14 @@ async def _remove_others(etcd_client: EtcdClient, plan: Plan, say: Say) -> None:
                     if not others:
                         return
                     await etcd_client.remove_member(others[0].id)
-                    say(f"member {others[0].name or MEMBER_NAME} has lost its vote permanently")
+                    report(f"member {others[0].name or MEMBER_NAME} has lost its vote permanently")
                 except EtcdError:  # the removal of the leader causes an election
-                    await asyncio.sleep(PAUSE_S)
+                    await asyncio.sleep(POLL_INTERVAL_S)
     except TimeoutError as problem:
         raise Refused([error("voters_not_removed")]) from problem
 
 
-async def _record_result(etcd_client: EtcdClient, plan: Plan, *, author: str, at: str) -> ClusterView:
+async def _record_result(etcd_client: EtcdClient, plan: ForceQuorumPlan, *, author: str, at: str) -> ClusterView:
     """Write the result of the forced quorum to the store, and return the store's new content.
 
     The lost nodes are recorded as down; the proof is the administrator's confirmation. The new epoch is higher than any

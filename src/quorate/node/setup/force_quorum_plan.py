@@ -23,7 +23,7 @@ from quorate.node.etcd.member_age import blocked_member_file
 from quorate.node.hardening import lock_for_process
 
 
-class Plan(LocalValue):
+class ForceQuorumPlan(LocalValue):
     """The plan for a forced quorum: this node, and the voters that are declared lost."""
 
     identity: Identity
@@ -63,7 +63,7 @@ class Plan(LocalValue):
         )
 
 
-def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> Plan:
+def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> ForceQuorumPlan:
     """Return the plan for a forced quorum. Raises Refused with all reasons why quorum cannot be forced.
 
     Nothing is changed, but this process takes the sentinel's lock, so the node cannot start until it exits.
@@ -91,7 +91,7 @@ def plan_forcing(file_paths: FilePaths, without: tuple[str, ...]) -> Plan:
     witness_lost = light and "quorum" in {name.casefold() for name in without}
     written = [path for path in (data_file(seed or data), file_paths.read_position) if path.exists()]
     data_at_s = min(path.stat().st_mtime for path in written or [data])
-    plan = Plan(
+    plan = ForceQuorumPlan(
         identity,
         saved_cluster,
         own,

@@ -22,7 +22,7 @@ from quorate.node.config import settings as node_settings
 from quorate.node.config.identity import Identity, SavedCluster, load_identity, write_file
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import ARCHIVE_PREFIX
-from quorate.node.config.settings import settings_text
+from quorate.node.config.settings import render_settings
 from quorate.node.etcd.release_check import check_etcd
 
 PORTS: Final = {
@@ -38,7 +38,7 @@ PORTS: Final = {
 FILES_BEFORE_IDENTITY: Final = ("pki", "replica.json")
 """The files and directories that are moved into place before the identity file."""
 
-MOVING: Final = "moving"
+MOVING_MARKER: Final = "moving"
 """A marker in the staging directory. If it exists, files beside that directory may be from an interrupted attempt."""
 
 
@@ -64,22 +64,22 @@ def machine_problems(file_paths: FilePaths) -> list[Problem]:
         where = str(file_paths.identity)
         return [error("already_a_node", where=where, node=identity.name, cluster=identity.cluster_name)]
     try:
-        found = sorted(
+        names = sorted(
             entry.name
             for entry in file_paths.state.iterdir()
             if entry not in leftovers(file_paths) and not entry.name.startswith(ARCHIVE_PREFIX)
         )
     except FileNotFoundError:
-        found = []
+        names = []
     except OSError as problem:
         return [_unusable(file_paths, problem)]
-    if found:
+    if names:
         where = str(file_paths.state)
-        return [error("state_folder_in_use", where=where, folder=where, names=", ".join(found[:5]))]
+        return [error("state_folder_in_use", where=where, folder=where, names=", ".join(names[:5]))]
     try:
         return [*check_etcd(node_settings.load(file_paths.settings), may_be_missing=True).problems]
     except Refused:
-        return []  # `chosen_ports` reports the problems of the settings
+        return []  # `resolve_ports` reports the problems of the settings
 
 
 def address_problems(networks: Mapping[str, str]) -> list[Problem]:
@@ -100,7 +100,7 @@ def address_problems(networks: Mapping[str, str]) -> list[Problem]:
     return problems
 
 
-def chosen_ports(file_paths: FilePaths, given: Mapping[str, int]) -> tuple[dict[str, int], list[Problem]]:
+def resolve_ports(file_paths: FilePaths, given: Mapping[str, int]) -> tuple[dict[str, int], list[Problem]]:
     """Return the ports of this node by the names of their settings, and all problems.
 
     A port that is missing in `given` is taken from an existing node.toml, or else from the defaults.
@@ -135,7 +135,7 @@ def chosen_ports(file_paths: FilePaths, given: Mapping[str, int]) -> tuple[dict[
     return ports, problems
 
 
-def found(file_paths: FilePaths, installation: NodeInstallation) -> None:
+def install_node(file_paths: FilePaths, installation: NodeInstallation) -> None:
     """Make this machine a node by writing all its files. Raises Refused if they cannot be written.
 
     The state directory may be a mount point, so the files are staged inside it and moved one by one. The identity file
@@ -147,7 +147,7 @@ def found(file_paths: FilePaths, installation: NodeInstallation) -> None:
         _undo(file_paths)
         _stage(staging, installation)
         with _settings_written(file_paths, installation.ports):
-            (staging / MOVING).touch()
+            (staging / MOVING_MARKER).touch()
             fsync_directory(staging)
             for name in FILES_BEFORE_IDENTITY:
                 (staging / name).rename(file_paths.state / name)
@@ -183,7 +183,9 @@ def leftovers(file_paths: FilePaths) -> tuple[Path, ...]:
     staging = staging_directory(file_paths)
     if file_paths.identity.exists() or not staging.exists():
         return ()
-    moved = tuple(file_paths.state / name for name in FILES_BEFORE_IDENTITY) if (staging / MOVING).exists() else ()
+    moved = (
+        tuple(file_paths.state / name for name in FILES_BEFORE_IDENTITY) if (staging / MOVING_MARKER).exists() else ()
+    )
     return (*moved, staging)
 
 
@@ -213,7 +215,7 @@ def _settings_written(file_paths: FilePaths, ports: Mapping[str, int]) -> Iterat
     defaults = node_settings.Settings()
     chosen = {key: port for key, port in ports.items() if port != getattr(defaults, key)}
     try:
-        write_file(file_paths.settings, settings_text(chosen).encode(), mode=0o644)
+        write_file(file_paths.settings, render_settings(chosen).encode(), mode=0o644)
         yield
     except BaseException:
         file_paths.settings.unlink(missing_ok=True)

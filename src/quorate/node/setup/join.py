@@ -26,11 +26,11 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load
 from quorate.node.etcd.release_check import check_etcd
 from quorate.node.keys.certificate_signer import node_files
-from quorate.node.setup.install import NodeInstallation, address_problems, chosen_ports, found, machine_problems
+from quorate.node.setup.install import NodeInstallation, address_problems, install_node, machine_problems, resolve_ports
 from quorate.wire.join_token import BadToken, JoinToken, decode_token
 
 
-class SetupOptions(LocalValue):
+class JoinOptions(LocalValue):
     """The options of `node join`, as the user gave them. Addresses include their prefix length."""
 
     token: str
@@ -43,17 +43,17 @@ class SetupOptions(LocalValue):
     """All addresses of this machine."""
 
 
-Enrol = Callable[[JoinToken, EnrolmentRequest], EnrolmentResponse]
+Enroll = Callable[[JoinToken, EnrolmentRequest], EnrolmentResponse]
 """A function that sends the join request to the cluster and returns the response.
 
 It raises Refused if the cluster rejects the request. After any other error, the request is safe to retry."""
 
 
-def join_cluster(file_paths: FilePaths, options: SetupOptions, enrol: Enrol) -> EnrolmentResponse:
+def join_cluster(file_paths: FilePaths, options: JoinOptions, enroll: Enroll) -> EnrolmentResponse:
     """Make this machine a node of an existing cluster. Raises Refused with all problems, and the errors of `enroll`."""
-    ports, port_problems = chosen_ports(file_paths, options.ports)
+    ports, port_problems = resolve_ports(file_paths, options.ports)
     problems = machine_problems(file_paths) + port_problems + name_problems(options.node_name, "node_name", host=True)
-    problems += _network_form(options.networks)
+    problems += _address_syntax_problems(options.networks)
     if options.check_addresses:
         problems += address_problems(options.networks)
     token = read_token(options.token, problems)
@@ -78,7 +78,7 @@ def join_cluster(file_paths: FilePaths, options: SetupOptions, enrol: Enrol) -> 
         time_s=time.time(),  # noqa: TID251 - certificates depend on this clock
     )
     try:
-        response = enrol(token, request)
+        response = enroll(token, request)
     except Refused:
         shutil.rmtree(directory, ignore_errors=True)
         raise
@@ -95,10 +95,10 @@ def _install(file_paths: FilePaths, response: EnrolmentResponse, key: bytes, por
         cluster_id=response.cluster.id, cluster_name=response.cluster.name, node=response.node, name=me.name
     )
     saved = SavedCluster(cluster_id=response.cluster.id, cluster=response.cluster, nodes=response.nodes)
-    found(file_paths, NodeInstallation(identity, saved, node_files(response.credentials, key), ports))
+    install_node(file_paths, NodeInstallation(identity, saved, node_files(response.credentials, key), ports))
 
 
-def _network_form(networks: Mapping[str, str]) -> list[Problem]:
+def _address_syntax_problems(networks: Mapping[str, str]) -> list[Problem]:
     problems: list[Problem] = []
     for network, given in networks.items():
         try:

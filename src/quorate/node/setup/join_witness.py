@@ -34,7 +34,7 @@ FIRST_PORT: Final = 7422
 
 _CLUSTER_ID: Final = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
-Enrol = Callable[[JoinToken, WitnessRequest], WitnessResponse]
+Enroll = Callable[[JoinToken, WitnessRequest], WitnessResponse]
 
 
 def join_as_witness(
@@ -43,7 +43,7 @@ def join_as_witness(
     name: str,
     address: str,
     port: int | None,
-    enrol: Enrol,
+    enroll: Enroll,
     *,
     check: bool = True,
 ) -> WitnessRecord:
@@ -69,7 +69,7 @@ def join_as_witness(
         time_s=time.time(),  # noqa: TID251 - certificates depend on this clock
     )
     try:
-        response = enrol(token, request)
+        response = enroll(token, request)
     except Refused:
         shutil.rmtree(directory, ignore_errors=True)
         raise
@@ -78,7 +78,7 @@ def join_as_witness(
     return record
 
 
-def _form_problems(response: WitnessResponse) -> list[Problem]:
+def _response_problems(response: WitnessResponse) -> list[Problem]:
     """Return a problem if the join response is not valid for any cluster.
 
     The cluster's ID becomes a directory name on this machine, and its name is printed and logged.
@@ -92,7 +92,7 @@ def _form_problems(response: WitnessResponse) -> list[Problem]:
 def _install(file_paths: FilePaths, request: WitnessRequest, response: WitnessResponse, key: bytes) -> WitnessRecord:
     if not pki.matches_key(response.certificate.encode(), key):
         raise Refused([error("certificate_mismatch")])
-    if problems := _form_problems(response):
+    if problems := _response_problems(response):
         raise Refused(problems)
     directory = WitnessDirectory(witness_root(file_paths) / response.cluster_id)
     if directory.record_path.exists():

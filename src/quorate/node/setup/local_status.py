@@ -85,7 +85,7 @@ def local_state(file_paths: FilePaths) -> LocalState:
 
 def blocked_unit_warnings(file_paths: FilePaths) -> list[Problem]:
     """Return a warning for each systemd unit of a previous cluster that stays blocked on this machine."""
-    blocked = blocked_units() if file_paths.is_machine else {}
+    blocked = blocked_units() if file_paths.owns_machine else {}
     return [warning("unit_stays_blocked", where="machine", unit=unit, file=str(path)) for unit, path in blocked.items()]
 
 

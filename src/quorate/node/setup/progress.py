@@ -24,13 +24,13 @@ class SetupProgress(Value, frozen=True, kw_only=True):
     """The name of the node, network or cluster that the phase works on."""
 
 
-Report = Callable[[SetupProgress], None]
+ProgressCallback = Callable[[SetupProgress], None]
 
 
-class ProgressReports:
+class ProgressReporter:
     """Reports the phases of one command, one after the other."""
 
-    def __init__(self, report: Report) -> None:
+    def __init__(self, report: ProgressCallback) -> None:
         self._report = report
         self._phase: Phase = "check the machine"
         self._object = ""
@@ -41,7 +41,7 @@ class ProgressReports:
         self._phase, self._object = phase, about
         self._send("start", about)
 
-    def go_on(self, about: str, percent: int) -> None:
+    def advance(self, about: str, percent: int) -> None:
         """Report that the phase has moved on to another object."""
         self._percent = percent
         self._send("continue", about)

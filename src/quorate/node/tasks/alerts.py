@@ -31,10 +31,10 @@ from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
 
 TICK_S: Final = 2.0
-QUIET_S: Final = 30.0
+IDLE_INTERVAL_S: Final = 30.0
 """Seconds between reads of the problems while the store does not change. Some problems arise with time alone."""
-SHARE: Final = 0.02
-"""The fraction of its time that this task may spend reading problems. No pause is longer than `QUIET_S`."""
+MAX_DUTY_CYCLE: Final = 0.02
+"""The fraction of its time that this task may spend reading problems. No pause is longer than `IDLE_INTERVAL_S`."""
 CACHE_DELAY_S: Final = 0.3
 """Seconds until the cache has a newly written alert."""
 
@@ -70,7 +70,7 @@ class AlertTask:
         self._read_problems, self._entropy = read_problems, entropy
         self._watch = AlertTracker()
         self._seen_revision = 0
-        self._next_look_s = self._quiet_until_s = 0.0
+        self._next_check_s = self._quiet_until_s = 0.0
         self._busy = set[str]()
         """The names of the receivers that are getting messages now."""
         self._results = list[_Result]()
@@ -92,18 +92,18 @@ class AlertTask:
                     self.cannot_record = False
                     continue
                 try:
-                    if await self.look(asyncio.get_running_loop().time()):
+                    if await self.update_alerts(asyncio.get_running_loop().time()):
                         await asyncio.sleep(CACHE_DELAY_S)
                     self.send_due(deliveries)
                     await self.record_results()
                 except StoreError as problem:
                     log.retry("alert", detail=f"an alert cannot be recorded now: {problem}")
 
-    async def look(self, now_s: float) -> bool:
+    async def update_alerts(self, now_s: float) -> bool:
         """Record the alerts that have begun or ended. Return True if there are any. Raises StoreError."""
         revision = self._view.position.revision
         is_quiet = revision == self._seen_revision and not self._watch.has_pending and now_s < self._quiet_until_s
-        if (is_quiet and not self.cannot_record) or now_s < self._next_look_s:
+        if (is_quiet and not self.cannot_record) or now_s < self._next_check_s:
             return False
         try:
             has_changes = await self._record_changes(revision, now_s)
@@ -114,12 +114,12 @@ class AlertTask:
         return has_changes
 
     async def _record_changes(self, revision: int, now_s: float) -> bool:
-        await self._context.give_way()
+        await self._context.defer_to_leases()
         began_s = asyncio.get_running_loop().time()
         problems = await self._read_problems()
         took_s = asyncio.get_running_loop().time() - began_s
-        self._seen_revision, self._quiet_until_s = revision, now_s + QUIET_S
-        self._next_look_s = now_s + min(took_s / SHARE, QUIET_S)
+        self._seen_revision, self._quiet_until_s = revision, now_s + IDLE_INTERVAL_S
+        self._next_check_s = now_s + min(took_s / MAX_DUTY_CYCLE, IDLE_INTERVAL_S)
         wall_s = self._context.wall_time_s()
         found = self._watch.update(
             self._view, problems, wall_s, lambda: create_change_id(wall_s, self._entropy(RANDOM_BYTES))
@@ -150,7 +150,7 @@ class AlertTask:
             for alert, receiver, phase in messages:
                 if not self._context.leads():
                     return
-                message = message_of(cluster_name(self._context), alert, phase)
+                message = build_message(cluster_name(self._context), alert, phase)
                 why = await deliver(self._sender, self._secret_keys, receiver, message)
                 self._results.append(_Result(alert.id, name, phase, self._context.wall_time_s(), why))
                 if why:
@@ -205,7 +205,7 @@ def cluster_name(context: NodeContext) -> str:
     return (context.view.cluster.record if context.view.cluster is not None else context.saved_cluster.cluster).name
 
 
-def message_of(cluster: str, alert: Alert, phase: Phase) -> AlertMessage:
+def build_message(cluster: str, alert: Alert, phase: Phase) -> AlertMessage:
     """Build the message that notifies a receiver of an alert."""
     has_ended = phase == "ended"
     what = alert.what if has_ended else alert.whole_text

@@ -24,7 +24,7 @@ from quorate.ports.store import StoreError
 
 CHECK_INTERVAL_S: Final = 5.0
 READ_TIMEOUT_S: Final = 15.0
-BATCH: Final = 200
+BATCH_SIZE: Final = 200
 """How many groups are recorded in one transaction."""
 
 
@@ -39,15 +39,15 @@ class AvailabilityTask:
         """The epoch of the coordinator for which `_known` is valid; 0 if the records must be read again."""
         self._last = LastCoordinator(at_s=0.0)
 
-    def changed(self, changed: Collection[str] | None) -> None:
-        """Process a change of the cache. `changed` is None if everything may have changed."""
-        self.recorder.update(self._view, changed, self._context.wall_time_s())
+    def on_change(self, on_change: Collection[str] | None) -> None:
+        """Process a change of the cache. `on_change` is None if everything may have changed."""
+        self.recorder.update(self._view, on_change, self._context.wall_time_s())
 
     async def run(self) -> None:
         """Record interruptions every few seconds."""
         while True:
             await asyncio.sleep(CHECK_INTERVAL_S)
-            await self._context.give_way()
+            await self._context.defer_to_leases()
             try:
                 await self.write()
             except StoreError as problem:
@@ -73,9 +73,9 @@ class AvailabilityTask:
         for group, record in made.items():
             key = keys.AVAILABILITY + group
             writes.append(Put(key, encode(record)) if record is not None else Delete(key))
-        for first in range(0, len(writes), BATCH):
+        for first in range(0, len(writes), BATCH_SIZE):
             guards = (Unchanged(keys.COORDINATOR, coordinator.revision),)
-            if not (await self._context.store.commit(guards, writes[first : first + BATCH])).succeeded:
+            if not (await self._context.store.commit(guards, writes[first : first + BATCH_SIZE])).succeeded:
                 self._known_of_epoch = 0
                 return
         self._known = {group: record for group, record in (self._known | made).items() if record is not None}

@@ -33,7 +33,7 @@ class CheckTargets:
         # A call on a dead mount cannot be cancelled. It keeps its thread, and no further call starts.
         self._threads = {text: DiskWork(text, 2 * self._timeout_s) for text in spec.targets}
 
-    async def try_once(self) -> str:
+    async def probe(self) -> str:
         """Probe all targets concurrently. Return "" as soon as one succeeds, otherwise their errors."""
         tasks = [start_task(self._problem(text), f"check {self._spec.name}") for text in self._spec.targets]
         try:

@@ -26,15 +26,15 @@ class CheckpointUnusable(Exception):
 class CheckpointCipher:
     """Encrypts and decrypts the content of checkpoints."""
 
-    def __init__(self, read_keyring_file: Path) -> None:
-        self._key_file = read_keyring_file
+    def __init__(self, key_file: Path) -> None:
+        self._key_file = key_file
 
-    def close(self, packed: bytes, resource: str, point: Checkpoint) -> tuple[str, bytes]:
+    def encrypt(self, packed: bytes, resource: str, checkpoint: Checkpoint) -> tuple[str, bytes]:
         """Return the digest and the content to store for a checkpoint, encrypted if the checkpoint is secret.
 
         Raises OSError if this node has no key for secrets.
         """
-        if not point.secret:
+        if not checkpoint.secret:
             return hashlib.sha256(packed).hexdigest(), packed
         from quorate.adapters import sealing
 
@@ -42,12 +42,12 @@ class CheckpointCipher:
             key = sealing.read_keyring_file(self._key_file).derived_keys()[0]
         except CannotOpen as problem:
             raise OSError(str(problem)) from problem
-        return sealing.keyed_digest(key, packed), sealing.seal(key, packed, f"{resource}/{point.id}")
+        return sealing.keyed_digest(key, packed), sealing.seal(key, packed, f"{resource}/{checkpoint.id}")
 
-    def open(self, stored: StoredCheckpoint, resource: str, point: Checkpoint) -> bytes:
+    def decrypt(self, stored: StoredCheckpoint, resource: str, checkpoint: Checkpoint) -> bytes:
         """Return the packed file tree from the stored content of a checkpoint. Raises CheckpointUnusable."""
         packed = stored.content
-        if not point.secret:
+        if not checkpoint.secret:
             if hashlib.sha256(packed).hexdigest() != stored.state.digest:
                 raise CheckpointUnusable("the stored data do not match their checksum")
             return packed
@@ -57,7 +57,7 @@ class CheckpointCipher:
         try:
             for key in sealing.read_keyring_file(self._key_file).derived_keys():
                 with contextlib.suppress(CannotOpen):
-                    return sealing.decrypt(key, packed, f"{resource}/{point.id}")
+                    return sealing.decrypt(key, packed, f"{resource}/{checkpoint.id}")
         except CannotOpen as problem:
             why = str(problem)
         raise CheckpointUnusable(why or "it was encrypted in another cluster or for another object, or it is damaged")

@@ -34,14 +34,14 @@ class StoredCheckpoint(LocalValue):
     content: bytes = b""
 
 
-async def read_stored_checkpoint(store: Store, resource: str, own: str) -> StoredCheckpoint:
+async def read_stored_checkpoint(store: Store, resource: str, checkpoint_id: str) -> StoredCheckpoint:
     """Return the record and the content of a checkpoint, both read at the same revision.
 
     Raises StoreUnavailable, StoreAlarm, CorruptData.
     """
-    key = keys.checkpoint(resource, own)
+    key = keys.checkpoint(resource, checkpoint_id)
     snapshot = await store.read(
-        keys=(key,), prefixes=(f"{keys.CHECKPOINT_DATA}{resource}/{own}/",), timeout_s=READ_TIMEOUT_S
+        keys=(key,), prefixes=(f"{keys.CHECKPOINT_DATA}{resource}/{checkpoint_id}/",), timeout_s=READ_TIMEOUT_S
     )
     item = snapshot.get(key)
     if item is None:
@@ -49,7 +49,7 @@ async def read_stored_checkpoint(store: Store, resource: str, own: str) -> Store
     state = decode(item.value, CheckpointState, key)
     parts = list[bytes]()
     for number in range(state.chunks):
-        chunk = snapshot.get(keys.checkpoint_chunk(resource, own, state.slot, number))
+        chunk = snapshot.get(keys.checkpoint_chunk(resource, checkpoint_id, state.slot, number))
         if chunk is None:
             raise CorruptData(key, f"part {number + 1} of {state.chunks} is missing")
         parts.append(chunk.value)
@@ -89,7 +89,7 @@ class CheckpointWriter:
     async def save(
         self,
         resource: str,
-        own: str,
+        checkpoint_id: str,
         previous: Versioned[CheckpointState] | None,
         wanted: CheckpointState,
         content: bytes,
@@ -107,11 +107,11 @@ class CheckpointWriter:
         slot: Literal["a", "b"] = "b" if before.slot == "a" and before.chunks else "a"
 
         def put(number: int) -> Put:
-            return Put(keys.checkpoint_chunk(resource, own, slot, number), chunks[number])
+            return Put(keys.checkpoint_chunk(resource, checkpoint_id, slot, number), chunks[number])
 
         if len(chunks) > 1:
-            previous = await self._note(
-                resource, own, previous, replace(before, begun_chunks=max(before.max_chunks, len(chunks)))
+            previous = await self._update_record(
+                resource, checkpoint_id, previous, replace(before, begun_chunks=max(before.max_chunks, len(chunks)))
             )
             if previous is None:
                 return None
@@ -120,32 +120,39 @@ class CheckpointWriter:
                 if not (await self._store.commit(guards, [put(number)], timeout_s=WRITE_TIMEOUT_S)).succeeded:
                     return None
         state = replace(wanted, slot=slot, chunks=len(chunks), size_bytes=len(content), begun_chunks=before.max_chunks)
-        deletions = [Delete(keys.checkpoint_chunk(resource, own, before.slot, n)) for n in range(before.chunks)]
-        return await self._commit(resource, own, previous, state, [put(0), *deletions])
+        deletions = [
+            Delete(keys.checkpoint_chunk(resource, checkpoint_id, before.slot, n)) for n in range(before.chunks)
+        ]
+        return await self._commit(resource, checkpoint_id, previous, state, [put(0), *deletions])
 
     async def record_problem(
-        self, resource: str, own: str, previous: Versioned[CheckpointState] | None, problem: str, needed_limit_kib: int
+        self,
+        resource: str,
+        checkpoint_id: str,
+        previous: Versioned[CheckpointState] | None,
+        problem: str,
+        needed_limit_kib: int,
     ) -> Versioned[CheckpointState] | None:
         """Record why a checkpoint's files are not saved, and which limit would suffice. Raises StoreError.
 
         The previously saved content is kept.
         """
         before = previous.record if previous is not None else CheckpointState()
-        return await self._note(
-            resource, own, previous, replace(before, problem=problem, needed_limit_kib=needed_limit_kib)
+        return await self._update_record(
+            resource, checkpoint_id, previous, replace(before, problem=problem, needed_limit_kib=needed_limit_kib)
         )
 
-    async def _note(
-        self, resource: str, own: str, previous: Versioned[CheckpointState] | None, state: CheckpointState
+    async def _update_record(
+        self, resource: str, checkpoint_id: str, previous: Versioned[CheckpointState] | None, state: CheckpointState
     ) -> Versioned[CheckpointState] | None:
         if previous is not None and previous.record == state:
             return previous
-        return await self._commit(resource, own, previous, state, [])
+        return await self._commit(resource, checkpoint_id, previous, state, [])
 
     async def _commit(
         self,
         resource: str,
-        own: str,
+        checkpoint_id: str,
         previous: Versioned[CheckpointState] | None,
         state: CheckpointState,
         more: list[Write],
@@ -153,7 +160,7 @@ class CheckpointWriter:
         guards = owner_guards(self._view, self._node, resource)
         if guards is None:
             return None
-        key = keys.checkpoint(resource, own)
+        key = keys.checkpoint(resource, checkpoint_id)
         current: Guard = guard(key, previous)
         done = await self._store.commit((*guards, current), (Put(key, encode(state)), *more), timeout_s=WRITE_TIMEOUT_S)
         return Versioned(state, done.position.revision) if done.succeeded else None

@@ -71,7 +71,7 @@ class CheckpointTask:
     """Saves and restores the checkpoints of the resources on this node.
 
     `online` returns the resources that are online on this node. `is_command_valid` returns True if a command to bring a
-    resource online may be sent now. `send_command` sends such a command to the resource's host. `failed` reports that
+    resource online may be sent now. `send_command` sends such a command to the resource's host. `on_not_sent` reports that
     such a command was not sent, and why.
     """
 
@@ -81,7 +81,7 @@ class CheckpointTask:
         online: Callable[[], Iterable[ResourceSpec]],
         is_command_valid: Callable[[BringOnline], bool],
         send_command: Callable[[BringOnline], None],
-        failed: Callable[[ResourceSpec, str], None],
+        on_not_sent: Callable[[ResourceSpec, str], None],
         now: Callable[[], float] = boot_time_s,
     ) -> None:
         self._context = context
@@ -92,7 +92,7 @@ class CheckpointTask:
         self._online = online
         self._is_command_valid = is_command_valid
         self._send_command = send_command
-        self._failed = failed
+        self._on_not_sent = on_not_sent
         self._now = now
         self._watched: dict[tuple[str, str], _WatchedTree] = {}
         self._waiting_commands: dict[str, BringOnline] = {}
@@ -101,7 +101,7 @@ class CheckpointTask:
     async def run(self) -> None:
         """Save the changed file trees of online resources every `CHECK_INTERVAL_S`."""
         while True:
-            await self._context.rest(CHECK_INTERVAL_S)
+            await self._context.wait_for_next_check(CHECK_INTERVAL_S)
             await self.check()
 
     async def check(self) -> None:
@@ -110,7 +110,7 @@ class CheckpointTask:
         A problem with one file tree does not affect other file trees.
         """
         specs = [spec for spec in self._online() if spec.checkpoints]
-        current = {(spec.id, point.id) for spec in specs for point in spec.checkpoints}
+        current = {(spec.id, checkpoint.id) for spec in specs for checkpoint in spec.checkpoints}
         for unused in (
             self._watched.keys() - current - {(r, p) for r, p in self._watched if r in self._waiting_commands}
         ):
@@ -119,7 +119,7 @@ class CheckpointTask:
         async with asyncio.TaskGroup() as tasks:
             for spec in specs:
                 for point in spec.checkpoints:
-                    tasks.create_task(self._check_tree(spec, point, hurry=False))
+                    tasks.create_task(self._check_tree(spec, point, urgent=False))
 
     # ---------------------------------------------------------------- before Online
 
@@ -130,59 +130,62 @@ class CheckpointTask:
     async def bring_online(self, command: BringOnline) -> None:
         """Restore the checkpoints of a resource, then send the command to bring it online.
 
-        If the command cannot be sent, `failed` reports that.
+        If the command cannot be sent, `on_not_sent` reports that.
         """
         own = command.spec.id
         self._waiting_commands[own] = command
         problem = ""
         try:
-            for point in command.spec.checkpoints:
-                await self._restore(command, point)
+            for checkpoint in command.spec.checkpoints:
+                await self._restore(command, checkpoint)
         except Exception as fault:  # noqa: BLE001 - after any error, the resource has failed and the service goes on
             problem = str(fault) or type(fault).__name__
         if self._waiting_commands.get(own) is not command:
             return  # a newer command has replaced this one
         del self._waiting_commands[own]
         if problem:
-            self._failed(command.spec, f"its checkpoint cannot be restored: {problem}")
+            self._on_not_sent(command.spec, f"its checkpoint cannot be restored: {problem}")
         elif self._is_command_valid(command):
             self._send_command(command)
         else:
-            self._failed(command.spec, "")
+            self._on_not_sent(command.spec, "")
 
-    async def _restore(self, command: BringOnline, point: Checkpoint) -> None:
-        own, path = command.spec.id, Path(point.path)
-        watched = self._watch(own, point)
+    async def _restore(self, command: BringOnline, checkpoint: Checkpoint) -> None:
+        own, path = command.spec.id, Path(checkpoint.path)
+        watched = self._watch(own, checkpoint)
         async with watched.lock:
             try:
-                stored = await self._read(own, point)
+                stored = await self._read(own, checkpoint)
             except StoreError:
                 if watched.token != command.token:
                     raise
                 # The resource was online here under the same assignment. So the local files are the newest, even if the
                 # store cannot be read.
                 log.info(
-                    "checkpoint", detail=f"{point.path} is not changed, because the cluster database cannot be read"
+                    "checkpoint",
+                    detail=f"{checkpoint.path} is not changed, because the cluster database cannot be read",
                 )
                 return
             if watched.is_unsaved and watched.token == command.token and _same_content(watched.state, stored.state):
-                log.info("checkpoint", detail=f"{point.path} is not changed, because it is newer than the saved files")
+                log.info(
+                    "checkpoint", detail=f"{checkpoint.path} is not changed, because it is newer than the saved files"
+                )
                 return
             if stored.state.chunks:
-                packed = await in_thread(self._cipher.open, stored, own, point)
-                tree = await in_thread(unpack_tree, packed, point.path)
+                packed = await in_thread(self._cipher.decrypt, stored, own, checkpoint)
+                tree = await in_thread(unpack_tree, packed, checkpoint.path)
                 await watched.disk.run(lambda: write_tree(path, tree))
                 with contextlib.suppress(TreeTooLarge):  # the problem is reported when the file tree must be saved
                     watched.seen = await watched.disk.run(lambda: tree_metadata(path))
             watched.token = command.token
             watched.state = Versioned(stored.state, stored.revision) if stored.revision is not None else None
 
-    async def _read(self, own: str, point: Checkpoint) -> StoredCheckpoint:
+    async def _read(self, own: str, checkpoint: Checkpoint) -> StoredCheckpoint:
         """Read a checkpoint from the store, retrying for `READ_TIMEOUT_S` if it does not respond."""
         end_s = self._now() + READ_TIMEOUT_S
         while True:
             try:
-                return await read_stored_checkpoint(self._store, own, point.id)
+                return await read_stored_checkpoint(self._store, own, checkpoint.id)
             except StoreError:
                 if self._now() >= end_s:
                     raise
@@ -194,24 +197,24 @@ class CheckpointTask:
         """Save the last changes of a resource that has just stopped. Give up after `LAST_SAVE_TIMEOUT_S`."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(LAST_SAVE_TIMEOUT_S):
-                for point in spec.checkpoints:
-                    await self._check_tree(spec, point, hurry=True)
+                for checkpoint in spec.checkpoints:
+                    await self._check_tree(spec, checkpoint, urgent=True)
 
-    def _watch(self, resource: str, point: Checkpoint) -> _WatchedTree:
-        made = self._watched.get((resource, point.id))
+    def _watch(self, resource: str, checkpoint: Checkpoint) -> _WatchedTree:
+        made = self._watched.get((resource, checkpoint.id))
         if made is None:
-            made = self._watched[resource, point.id] = _WatchedTree(
-                DiskWork(f"the disk of {point.path}", DISK_TIMEOUT_S)
+            made = self._watched[resource, checkpoint.id] = _WatchedTree(
+                DiskWork(f"the disk of {checkpoint.path}", DISK_TIMEOUT_S)
             )
         return made
 
-    async def _check_tree(self, spec: ResourceSpec, point: Checkpoint, *, hurry: bool) -> None:
-        watched, path = self._watch(spec.id, point), Path(point.path)
-        if watched.lock.locked() and not hurry:
+    async def _check_tree(self, spec: ResourceSpec, checkpoint: Checkpoint, *, urgent: bool) -> None:
+        watched, path = self._watch(spec.id, checkpoint), Path(checkpoint.path)
+        if watched.lock.locked() and not urgent:
             return
         async with watched.lock:
             try:
-                if not hurry and self._now() < watched.not_before_s:
+                if not urgent and self._now() < watched.not_before_s:
                     return
                 watched.is_unsaved = True
                 seen = await watched.disk.run(lambda: tree_metadata(path))
@@ -221,30 +224,32 @@ class CheckpointTask:
                 cluster = self._view.cluster
                 limit = (cluster.record.checkpoint_limit_kib if cluster is not None else 0) << 10
                 tree = await watched.disk.run(lambda: read_tree(path, limit))
-                if await self._save(spec, point, watched, tree, limit):
+                if await self._save(spec, checkpoint, watched, tree, limit):
                     watched.seen, watched.is_unsaved = seen, False
             except TreeChanging:
                 return
             except StoreError as fault:
                 name = self._view.resource_name(spec)
-                log.info("checkpoint", detail=f"checkpoint {point.path} of resource {name} is not saved yet: {fault}")
+                log.info(
+                    "checkpoint", detail=f"checkpoint {checkpoint.path} of resource {name} is not saved yet: {fault}"
+                )
             except Exception as fault:  # noqa: BLE001 - for example a file name that is no text
                 size_kib = fault.size_bytes >> 10 if isinstance(fault, TreeTooLarge) else 0
-                await self._record_problem(spec, point, watched, str(fault) or type(fault).__name__, size_kib)
+                await self._record_problem(spec, checkpoint, watched, str(fault) or type(fault).__name__, size_kib)
 
     async def _save(
-        self, spec: ResourceSpec, point: Checkpoint, watched: _WatchedTree, tree: FileTree, limit: int
+        self, spec: ResourceSpec, checkpoint: Checkpoint, watched: _WatchedTree, tree: FileTree, limit: int
     ) -> bool:
         packed = await in_thread(pack_tree, tree)
         if len(packed) > limit:
-            raise TreeTooLarge(f"{point.path} is larger than {limit >> 10} KiB", len(packed))
-        digest, content = await in_thread(self._cipher.close, packed, spec.id, point)
-        previous = await self._latest_record(spec.id, point, watched)
+            raise TreeTooLarge(f"{checkpoint.path} is larger than {limit >> 10} KiB", len(packed))
+        digest, content = await in_thread(self._cipher.encrypt, packed, spec.id, checkpoint)
+        previous = await self._latest_record(spec.id, checkpoint, watched)
         if previous is not None and previous.record.digest == digest and not previous.record.problem:
             watched.state = previous
             return True
         wanted = CheckpointState(digest=digest, at=self._context.wall_time(), node=self._context.node)
-        saved = await self._writer.save(spec.id, point.id, previous, wanted, content)
+        saved = await self._writer.save(spec.id, checkpoint.id, previous, wanted, content)
         watched.state = saved
         watched.not_before_s = self._now() + len(content) / BYTES_PER_S
         assignment = self._view.assignments.get(spec.group)
@@ -253,28 +258,28 @@ class CheckpointTask:
         return saved is not None
 
     async def _latest_record(
-        self, resource: str, point: Checkpoint, watched: _WatchedTree
+        self, resource: str, checkpoint: Checkpoint, watched: _WatchedTree
     ) -> Versioned[CheckpointState] | None:
         """Return a checkpoint's newest known record: the one that this node wrote, or the one in the cache."""
-        seen = self._view.checkpoints.get((resource, point.id))
+        seen = self._view.checkpoints.get((resource, checkpoint.id))
         if watched.state is None or (seen is not None and seen.revision > watched.state.revision):
             return seen
         return watched.state
 
     async def _record_problem(
-        self, spec: ResourceSpec, point: Checkpoint, watched: _WatchedTree, why: str, size_kib: int
+        self, spec: ResourceSpec, checkpoint: Checkpoint, watched: _WatchedTree, why: str, size_kib: int
     ) -> None:
         needed_limit_kib = 1 << size_kib.bit_length() if size_kib else 0
-        previous = await self._latest_record(spec.id, point, watched)
+        previous = await self._latest_record(spec.id, checkpoint, watched)
         if previous is not None and (previous.record.problem, previous.record.needed_limit_kib) == (
             why,
             needed_limit_kib,
         ):
             return
         name = self._view.resource_name(spec)
-        log.info("checkpoint", detail=f"checkpoint {point.path} of resource {name} is not saved: {why}")
+        log.info("checkpoint", detail=f"checkpoint {checkpoint.path} of resource {name} is not saved: {why}")
         with contextlib.suppress(StoreError):
-            watched.state = await self._writer.record_problem(spec.id, point.id, previous, why, needed_limit_kib)
+            watched.state = await self._writer.record_problem(spec.id, checkpoint.id, previous, why, needed_limit_kib)
 
 
 def _same_content(known: Versioned[CheckpointState] | None, stored: CheckpointState) -> bool:

@@ -15,10 +15,10 @@ from quorate.model.records import Delete, Put, Unchanged, WatchBatch, guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.check_targets import CheckTargets
-from quorate.node.tasks.reports import Wake
+from quorate.node.tasks.reports import Waker
 from quorate.ports.store import StoreError
 
-CLEAN_UP_S: Final = 60.0
+CLEANUP_INTERVAL_S: Final = 60.0
 """The maximum pause before this node retries deleting its results of deleted checks."""
 
 
@@ -27,13 +27,13 @@ class CheckTask:
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
-        self._wake = Wake((keys.SPEC_CHECK, keys.MEMBER), CLEAN_UP_S)
+        self._wake = Waker((keys.SPEC_CHECK, keys.MEMBER), CLEANUP_INTERVAL_S)
         self._judges: dict[CheckEvaluator, asyncio.Event] = {}
         """The running checks, each with the event that triggers it early."""
 
-    def changed(self, batch: WatchBatch | None) -> None:
+    def on_change(self, batch: WatchBatch | None) -> None:
         """Handle a store change. `batch` is None if everything may have changed."""
-        self._wake.changed(batch)
+        self._wake.on_change(batch)
         for judge, triggered in self._judges.items():
             if judge.needs_recheck():
                 triggered.set()
@@ -64,7 +64,7 @@ class CheckTask:
                 next_s = loop.time() + spec.interval_ms / 1000
                 judge.begin_attempt()
                 triggered.clear()
-                judge.end_attempt(await targets.try_once(), loop.time(), context.wall_time_s())
+                judge.end_attempt(await targets.probe(), loop.time(), context.wall_time_s())
                 if (result := judge.report_to_write()) is not None:
                     if result.state != logged:
                         logged = result.state

@@ -19,7 +19,7 @@ from quorate.model.records import Put, Unchanged, guard
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.reports import Wake
+from quorate.node.tasks.reports import Waker
 from quorate.ports.secret_keys import CannotOpen, SecretKeys
 from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
@@ -39,7 +39,7 @@ class ClusterCertificateTask:
         self._secret_keys = secret_keys
         self._use = use
         watched = (keys.SPEC_RESOURCE, keys.CLUSTER_CERTIFICATE, keys.KEY_CHANGE, keys.COORDINATOR)
-        self.wake = Wake(watched, CHECK_INTERVAL_S)
+        self.wake = Waker(watched, CHECK_INTERVAL_S)
         self._used_revision = 0
 
     async def run(self) -> None:

@@ -1,7 +1,7 @@
 """Keep the store small: compact old history, defragment, and report alarms (design §3).
 
-Only the coordinator compacts, and only history older than `KEEP_S`. So a broken watch can resume from its revision for
-`KEEP_S`. After that, the node must read the whole store again.
+Only the coordinator compacts, and only history older than `RETENTION_S`. So a broken watch can resume from its revision for
+`RETENTION_S`. After that, the node must read the whole store again.
 
 Each node defragments its own etcd member, which does not respond meanwhile. So the nodes take turns by minute, and
 etcd's leader is skipped. A full store accepts no writes, so in that case every node defragments immediately.
@@ -26,34 +26,34 @@ from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
 
 CHECK_INTERVAL_S: Final = 60.0
-KEEP_S: Final = 600.0
+RETENTION_S: Final = 600.0
 WASTE_LIMIT_BYTES: Final = 64 * 1024**2
 NODES_LIMIT: Final = 64
-FREE_PART: Final = 0.9
+CLEAR_ALARM_FRACTION: Final = 0.9
 """The NOSPACE alarm is cleared if each member's file is smaller than this fraction of the quota."""
 
 
 class RevisionHistory:
     """Decides which revisions of the store are old enough to be compacted."""
 
-    def __init__(self, keep_s: float = KEEP_S) -> None:
+    def __init__(self, keep_s: float = RETENTION_S) -> None:
         self._keep_s = keep_s
         self._seen: deque[tuple[float, int]] = deque()
-        self._forgotten = 0
+        self._compacted = 0
 
-    def seen(self, revision: int, now: float) -> None:
+    def record(self, revision: int, now: float) -> None:
         """Record that the store has reached this revision."""
         if not self._seen or revision > self._seen[-1][1]:
             self._seen.append((now, revision))
 
-    def due(self, now: float) -> int | None:
+    def compactable_revision(self, now: float) -> int | None:
         """Return the revision that the store had reached `keep_s` ago, or None if there is nothing new to compact."""
         found = None
         while self._seen and now - self._seen[0][0] >= self._keep_s:
             found = self._seen.popleft()[1]
-        if found is None or found <= self._forgotten:
+        if found is None or found <= self._compacted:
             return None
-        self._forgotten = found
+        self._compacted = found
         return found
 
 
@@ -66,7 +66,7 @@ def needs_defragmentation(status: Status, *, full: bool = False) -> bool:
     return waste > WASTE_LIMIT_BYTES and (full or 2 * waste > status.dbSize)
 
 
-def damaged_problem(name: str) -> Problem:
+def corruption_problem(name: str) -> Problem:
     """Return the problem for a corrupt etcd member.
 
     No node can rebuild the quorum resource's member. So an operator must remove the quorum resource's vote, and
@@ -94,7 +94,7 @@ class CompactionTask:
     async def run(self) -> None:
         """Run the store's maintenance once a minute."""
         while True:
-            await self._context.give_way()
+            await self._context.defer_to_leases()
             try:
                 await self.check(boot_time_s())
             except (EtcdError, StoreError) as problem:
@@ -104,8 +104,8 @@ class CompactionTask:
     async def check(self, now: float) -> None:
         """Compact, defragment and read the alarms, if each is due. Raises EtcdError and StoreError."""
         self._checks += 1
-        self._history.seen(self._context.view.position.revision, now)
-        due = self._history.due(now)
+        self._history.record(self._context.view.position.revision, now)
+        due = self._history.compactable_revision(now)
         if due is not None and self._context.leads():
             await self._store.compact(due)
         await self._defragment()
@@ -145,7 +145,7 @@ class CompactionTask:
                 if self._context.leads() and not await self._responds(member):
                     await self._etcd_client.disarm_alarm(alarm.memberID, alarm.alarm)
                     continue
-                found.append(damaged_problem(name))
+                found.append(corruption_problem(name))
         self.problems = tuple(found)
 
     async def _responds(self, member: Member) -> bool:
@@ -157,6 +157,6 @@ class CompactionTask:
 
     async def _has_space(self) -> bool:
         for endpoint in self._etcd_client.endpoints_by_preference():
-            if (await self._etcd_client.status(endpoint)).dbSize > FREE_PART * self._quota_bytes:
+            if (await self._etcd_client.status(endpoint)).dbSize > CLEAR_ALARM_FRACTION * self._quota_bytes:
                 return False
         return True

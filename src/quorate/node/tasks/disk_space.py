@@ -90,12 +90,12 @@ class DiskSpaceTask:
         """Check the disks every `CHECK_INTERVAL_S`. Never returns."""
         paths = self._context.file_paths
         while True:
-            found = await self._look((paths.state, paths.store, paths.log, paths.run), "", ENOUGH_BYTES)
+            found = await self._check((paths.state, paths.store, paths.log, paths.run), "", ENOUGH_BYTES)
             if specs := self._resources_here():
                 for directory, resource in (await in_thread(data_directories, specs, self._types())).items():
-                    found += await self._look((directory,), resource, ENOUGH_DATA_BYTES)
+                    found += await self._check((directory,), resource, ENOUGH_DATA_BYTES)
             self.full = tuple(found)
-            await self._context.rest(CHECK_INTERVAL_S)
+            await self._context.wait_for_next_check(CHECK_INTERVAL_S)
 
     def _resources_here(self) -> list[ResourceSpec]:
         """Return the resources that are online on this node, or have a replica here."""
@@ -108,7 +108,7 @@ class DiskSpaceTask:
             or (spec.group in owned and resource_status(view, spec).state == "online")
         ]
 
-    async def _look(self, directories: tuple[Path, ...], resource: str, enough_bytes: int) -> list[FullDisk]:
+    async def _check(self, directories: tuple[Path, ...], resource: str, enough_bytes: int) -> list[FullDisk]:
         """Return the full disks of some directories. A hung disk keeps its last result, and blocks only one thread."""
         before = [disk for disk in self.full if disk.resource == resource and Path(disk.folder) in directories]
         work = self._work.setdefault(directories, DiskWork(str(directories[0]), DISK_TIMEOUT_S))

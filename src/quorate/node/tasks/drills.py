@@ -39,7 +39,7 @@ from quorate.wire.sentinel_channel import CarryOutDrill
 CHECK_INTERVAL_S: Final = 0.5
 SCHEDULE_INTERVAL_S: Final = 60.0
 DRILLS_KEPT: Final = 100
-ISOLATION_RESERVE_S: Final = 5.0
+ISOLATION_MARGIN_S: Final = 5.0
 """How much longer a node is isolated than the cluster needs to declare it down, in seconds."""
 
 
@@ -53,7 +53,7 @@ class DrillTask:
     async def run(self) -> None:
         """Run `step` every half second. Never returns."""
         while True:
-            await self._context.rest(CHECK_INTERVAL_S)
+            await self._context.wait_for_next_check(CHECK_INTERVAL_S)
             try:
                 await self.step()
             except StoreError as problem:
@@ -63,7 +63,7 @@ class DrillTask:
         """Inject this node's failure if due. As coordinator, schedule, start or finish a drill. Raises StoreError."""
         drill = active_drill(self._view)
         if drill is not None and drill.state == "running" and drill.node == self._context.node:
-            await self._carry_out(drill)
+            await self._inject_failure(drill)
         if not self._context.leads():
             return
         wall_s = self._context.wall_time_s()
@@ -76,13 +76,13 @@ class DrillTask:
         elif (ending := drill_outcome(self._view, drill, self._recorder.ended, wall_s)) is not None:
             await self._end(drill, ending, wall_s)
 
-    async def _carry_out(self, drill: Drill) -> None:
+    async def _inject_failure(self, drill: Drill) -> None:
         if drill.carried_out or drill.kind == "drain":
             return
         known = self._view.drills[drill.id]
         noted = Put(keys.DRILL + drill.id, encode(replace(drill, carried_out=True)))
         if (await self._context.store.commit([guard(noted.key, known)], [noted])).succeeded:
-            duration_s = 2 * self._context.timings.takeover_bound_s + ISOLATION_RESERVE_S
+            duration_s = 2 * self._context.timings.takeover_bound_s + ISOLATION_MARGIN_S
             self._context.send_to_sentinel(CarryOutDrill(drill.kind, drill.resource, round(1000 * duration_s)))
 
     async def _violations(self, drill: Drill, wall_s: float) -> str:

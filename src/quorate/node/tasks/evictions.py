@@ -45,7 +45,7 @@ class EvictionTask:
                     log.retry("eviction", detail=f"an eviction is delayed: {problem}")
             else:
                 self._sweeps = 1
-            await self._context.rest(CHECK_INTERVAL_S)
+            await self._context.wait_for_next_check(CHECK_INTERVAL_S)
 
     async def check(self) -> None:
         """Take the next step of every eviction. Raises EtcdError and StoreError."""

@@ -28,16 +28,16 @@ from quorate.ports.store import OutcomeUnknown
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, json_response, refusal
 
-KEYS: Final = "/v1/keys"
-PREFIX: Final = f"{KEYS}/"
+KEYS_PATH: Final = "/v1/keys"
+KEY_PREFIX: Final = f"{KEYS_PATH}/"
 PREVIOUS_PREFIXES: Final = ("job-runs/", "replicas/")
 """Programs cannot use these keys. Versions 1.0 and 1.1 read them for a resource that has stored no value yet."""
-ATTRIBUTES: Final = "/v1/node-attributes/"
+ATTRIBUTES_PATH: Final = "/v1/node-attributes/"
 STORE_TIMEOUT_S: Final = 5.0
 RETRY_S: Final = 0.05
 BYTES_PER_S: Final = 100_000
 """How many bytes a second a group may write on average. Each write counts all keys of the group."""
-WRITE_BYTES: Final = 5_000
+MIN_WRITE_BYTES: Final = 5_000
 """The minimum number of bytes that a write counts against the rate limit."""
 BURST_S: Final = 10.0
 """The burst allowance: after a pause, a group can write this many seconds' worth of bytes at once."""
@@ -60,7 +60,7 @@ def member_guards(view: ClusterView, node: int, resource: str) -> tuple[Guard, .
     )
 
 
-class _Rate(MutableState):
+class _RateLimiter(MutableState):
     """The rate limiter of one writer, in bytes per second."""
 
     due_s: float = 0.0
@@ -69,7 +69,7 @@ class _Rate(MutableState):
         """Return True, and count the write, if it is allowed now."""
         if self.due_s > now_s:
             return False
-        self.due_s = max(self.due_s, now_s - BURST_S) + max(size_bytes, WRITE_BYTES) / BYTES_PER_S
+        self.due_s = max(self.due_s, now_s - BURST_S) + max(size_bytes, MIN_WRITE_BYTES) / BYTES_PER_S
         return True
 
 
@@ -78,21 +78,21 @@ class GroupKeys:
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
-        self._rates: dict[tuple[_Writer, str], _Rate] = {}
+        self._rates: dict[tuple[_Writer, str], _RateLimiter] = {}
 
     async def handle(self, resource: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
         """Handle a request for a group's keys or a resource's values. Raises StoreError and CorruptData."""
         known = self._context.view.resources.get(resource)
         if known is None:
             return refusal(409, error("assignment_over"))
-        group, name = known.record.group, request.path.removeprefix(PREFIX)
+        group, name = known.record.group, request.path.removeprefix(KEY_PREFIX)
         if request.sender == "type":
             return await self._handle_type_request(resource, request, request_id)
         if name.startswith(PREVIOUS_PREFIXES):
             return refusal(403, error("group_key_reserved", key=quoted(name)))
         key = keys.GROUP_DATA + group
         match request.method:
-            case "GET" if request.path == KEYS:
+            case "GET" if request.path == KEYS_PATH:
                 stored, prefix = (await self._read(key))[0].keys, request.query.get("prefix", "")
                 return json_response(
                     {
@@ -114,7 +114,7 @@ class GroupKeys:
                 return refusal(405, error("program_path_unknown", method=method, path=request.path))
 
     async def _handle_type_request(self, resource: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
-        own, name = keys.STORED_VALUES + resource, request.path.removeprefix(PREFIX)
+        own, name = keys.STORED_VALUES + resource, request.path.removeprefix(KEY_PREFIX)
         if request.method == "GET":
             return _value_response(name, (await self._read(own))[0].keys.get(name))
         value = request.body if request.method == "PUT" else None
@@ -125,11 +125,11 @@ class GroupKeys:
         return await self._write(resource, own, change, request_id, "type")
 
     async def handle_attribute(
-        self, resource: str, request: ProgramRequest, request_id: str, *, stands_by: bool = False
+        self, resource: str, request: ProgramRequest, request_id: str, *, is_standby: bool = False
     ) -> ProgramAnswer:
         """Handle an OCF agent's request for a node attribute. Raises StoreError and CorruptData.
 
-        With `stands_by`, the agent runs a standby, and can change only this node's attributes.
+        With `is_standby`, the agent runs a standby, and can change only this node's attributes.
         """
         view = self._context.view
         if not request.from_root:
@@ -138,7 +138,7 @@ class GroupKeys:
         node = find_node(view, node_name, []) if node_name else None
         number = node.node if node is not None else 0
         up = {node: known.record.incarnation for node, known in view.authority.up().items()}
-        attribute = request.path.removeprefix(ATTRIBUTES)
+        attribute = request.path.removeprefix(ATTRIBUTES_PATH)
         if (node_name and node is None) or (lifetime == "reboot" and number not in up):
             return refusal(404, error("node_attribute_unknown", attribute=quoted(attribute)))
         incarnation = up[number] if lifetime == "reboot" else ""
@@ -148,7 +148,7 @@ class GroupKeys:
             if known is None or known.incarnation != incarnation:
                 return refusal(404, error("node_attribute_unknown", attribute=quoted(attribute)))
             return ProgramAnswer(body=known.value.encode())
-        if stands_by and number != self._context.node:
+        if is_standby and number != self._context.node:
             return refusal(403, error("node_attribute_of_primary", attribute=quoted(attribute)))
         value = request.body.decode(errors="replace") if request.method == "PUT" else None
 
@@ -158,7 +158,7 @@ class GroupKeys:
             )
 
         return await self._write(
-            resource, place, change, request_id, "agent", member_guards if stands_by else owner_guards
+            resource, place, change, request_id, "agent", member_guards if is_standby else owner_guards
         )
 
     async def _read(self, key: str) -> tuple[GroupData, int | None]:
@@ -188,7 +188,7 @@ class GroupKeys:
                 return ProgramAnswer(status=204, version=str(data.writes[request_id]))
             record = encode(written)
             size_bytes = len(encode(written.attributes) if writer == "agent" else record)
-            if not self._rates.setdefault((writer, key), _Rate()).allows(size_bytes, boot_time_s()):
+            if not self._rates.setdefault((writer, key), _RateLimiter()).allows(size_bytes, boot_time_s()):
                 return refusal(429, error("group_keys_too_often"))
             unchanged = Unchanged(key, revision) if revision is not None else Absent(key)
             try:

@@ -15,7 +15,7 @@ from quorate.model.base import replace
 from quorate.node.context import NodeContext
 from quorate.runtime.threads import in_thread
 
-PAUSE_S: Final = 5.0
+CHECK_INTERVAL_S: Final = 5.0
 
 
 def installed_version(running: Path) -> str:
@@ -37,4 +37,4 @@ async def watch_installed_version(context: NodeContext) -> None:
         found = await in_thread(installed_version, directory)
         if found != membership.software.installed_version:
             membership.software = replace(membership.software, installed_version=found)
-        await asyncio.sleep(PAUSE_S)
+        await asyncio.sleep(CHECK_INTERVAL_S)

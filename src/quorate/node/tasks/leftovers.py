@@ -14,7 +14,7 @@ from quorate.core.leftovers import resources_to_probe
 from quorate.files.start_notes import noted_resources
 from quorate.model import keys
 from quorate.node.context import NodeContext
-from quorate.node.tasks.reports import Wake
+from quorate.node.tasks.reports import Waker
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 
@@ -24,19 +24,19 @@ RETRY_S: Final = 1.0
 
 
 class LeftoverTask:
-    """Keeps `found` up to date, and calls `changed` whenever it changes.
+    """Keeps `found` up to date, and calls `on_change` whenever it changes.
 
     `search` probes a resource's agent; its second argument permits a stop. It returns None if it cannot probe now.
     """
 
     def __init__(
-        self, context: NodeContext, search: Callable[[str, bool], Awaitable[str | None]], changed: Callable[[], None]
+        self, context: NodeContext, search: Callable[[str, bool], Awaitable[str | None]], on_change: Callable[[], None]
     ) -> None:
         self._context = context
         self._probe = search
-        self._changed = changed
+        self._on_change = on_change
         watched = (keys.SPEC_RESOURCE, keys.ASSIGNMENT, keys.MEMBER, keys.INTENT_GROUP, keys.INTENT_NODE)
-        self.wake = Wake((*watched, keys.INTENT_CLUSTER), CHECK_INTERVAL_S)
+        self.wake = Waker((*watched, keys.INTENT_CLUSTER), CHECK_INTERVAL_S)
         self.found: dict[str, str] = {}
         """What the agents have found, by the id of the resource."""
         self._probed_at: dict[tuple[str, str, bool], float] = {}
@@ -47,13 +47,13 @@ class LeftoverTask:
         while True:
             await self.wake.wait()
             if self._context.is_up() and not await self._search():
-                self.wake.repeat()
+                self.wake.trigger()
             await asyncio.sleep(RETRY_S)  # hundreds of groups can move at once, and a takeover comes first
 
     async def _search(self) -> bool:
         """Probe each agent that is due. Return False if one of them must be retried soon."""
         context, before, is_complete = self._context, dict(self.found), True
-        noted = await in_thread(noted_resources, context.file_paths.start_notes)
+        noted = await in_thread(noted_resources, context.file_paths.start_markers)
 
         def wanted() -> dict[str, bool]:
             return resources_to_probe(context.view, context.node, noted, context.wall_time_s())
@@ -76,5 +76,5 @@ class LeftoverTask:
         self.found = {resource: text for resource, text in self.found.items() if resource in due}
         self._probed_at = {one: when for one, when in self._probed_at.items() if one[1] in due}
         if self.found != before:
-            self._changed()
+            self._on_change()
         return is_complete

@@ -25,7 +25,7 @@ from quorate.model.problems import Problem, Severity, error
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.alerts import TICK_S, cluster_name, deliver, message_of
+from quorate.node.tasks.alerts import TICK_S, build_message, cluster_name, deliver
 from quorate.node.tasks.local_copy import read_store_snapshot
 from quorate.ports.alerts import AlertSender
 from quorate.runtime.clock import boot_time_s
@@ -58,7 +58,7 @@ class LocalAlertTask:
         self._started_s = started_s
         self._state = self._in_run = self._on_disk = LocalAlerts()
         self._run, self._disk = (DiskWork(str(one), DISK_TIMEOUT_S) for one in (self._paths.run, self._paths.state))
-        self._copied: list[AlertReceiver] | None = None
+        self._snapshot_receivers: list[AlertReceiver] | None = None
         """The receivers in this node's store snapshot; None until they are needed."""
         self._keys, self._keys_read_for = b"", list[AlertReceiver]()
         self._sending = dict[str, asyncio.Task[None]]()
@@ -126,7 +126,7 @@ class LocalAlertTask:
         return replace(made, consequences=tuple(details))
 
     async def _send(self, receiver: AlertReceiver, alert: Alert, phase: Phase) -> None:
-        message = message_of(cluster_name(self._context), alert, phase)
+        message = build_message(cluster_name(self._context), alert, phase)
         why = await deliver(self._sender, Keyring(lambda: self._keys), receiver, message)
         wall_s = self._context.wall_time_s()
         alerts = (
@@ -137,7 +137,7 @@ class LocalAlertTask:
 
     def _receivers(self) -> list[AlertReceiver]:
         if not self._context.cache_updated_at:
-            return self._copied or []
+            return self._snapshot_receivers or []
         return [known.record for known in self._context.view.alert_receivers.values()]
 
     async def load(self) -> None:
@@ -156,7 +156,7 @@ class LocalAlertTask:
                 await self._run.run(partial(write_file, self._paths.local_alerts, encode(state)))
                 self._in_run = state
         with contextlib.suppress(*_FILE_ERRORS):
-            if self._copied is None and self._state.alerts and not self._context.cache_updated_at:
+            if self._snapshot_receivers is None and self._state.alerts and not self._context.cache_updated_at:
                 await self._disk.run(self._read_snapshot)
         with contextlib.suppress(*_FILE_ERRORS):
             if (receivers := self._receivers()) != self._keys_read_for or self._state.alerts:
@@ -175,4 +175,4 @@ class LocalAlertTask:
             for entry in (entry for entry in snapshot.entries if entry.key.startswith(keys.SPEC_ALERT)):
                 with contextlib.suppress(CorruptData):
                     found.append(decode(entry.value, AlertReceiver))
-        self._copied = found
+        self._snapshot_receivers = found

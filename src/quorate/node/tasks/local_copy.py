@@ -33,7 +33,7 @@ from quorate.wire.backup_archive import read_archive
 START_DELAY_S: Final = 5.0
 MIN_PAUSE_S: Final = 2.0
 """The minimum interval between snapshots. After a power loss, the snapshot may lack the last changes."""
-PAUSE_S: Final = 30.0
+MAX_PAUSE_S: Final = 30.0
 MAX_TIME_SHARE: Final = 0.02
 """The maximum fraction of its time that a node spends on snapshots."""
 DISK_TIMEOUT_S: Final = 30.0
@@ -51,7 +51,7 @@ class StoreSnapshotTask:
         self.problem: Problem | None = None
         """Why the last snapshot could not be written, or None."""
         self._pack = pack
-        self._copied_revision = 0
+        self._saved_revision = 0
         self.rollback_problem: Problem | None = None
         """The problem that the store lacks changes that this node had read. None if it lacks none, or if that is
         unknown."""
@@ -66,16 +66,16 @@ class StoreSnapshotTask:
             with contextlib.suppress(OSError):  # a previous daemon died while writing this file
                 partial.unlink()
         while True:
-            await self._context.give_way()
+            await self._context.defer_to_leases()
             began_s = boot_time_s()
             with contextlib.suppress(StoreError):  # reported elsewhere; the previous snapshot stays
                 await self.check()
-            await asyncio.sleep(min(max((boot_time_s() - began_s) / MAX_TIME_SHARE, MIN_PAUSE_S), PAUSE_S))
+            await asyncio.sleep(min(max((boot_time_s() - began_s) / MAX_TIME_SHARE, MIN_PAUSE_S), MAX_PAUSE_S))
 
     async def check(self) -> None:
         """Write a snapshot if the store has changed since the last one. Raises StoreError."""
         await self._check_archived()
-        if self._view.cluster is None or self._view.position.revision <= self._copied_revision:
+        if self._view.cluster is None or self._view.position.revision <= self._saved_revision:
             return
         snapshot = await self._store.read(prefixes=keys.CACHED, timeout_s=READ_TIMEOUT_S)
         archive = await self._pack(snapshot)
@@ -88,7 +88,7 @@ class StoreSnapshotTask:
             self.problem = warning("copy_not_written", where=str(self._path), problem=problem)
             return
         self.problem = None
-        self._copied_revision = snapshot.position.revision
+        self._saved_revision = snapshot.position.revision
 
     async def is_ahead(self) -> bool:
         """Return True if the store lacks changes that this node read before the daemon started. Raises StoreError."""

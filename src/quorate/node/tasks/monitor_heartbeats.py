@@ -48,7 +48,7 @@ class MonitorHeartbeatTask(LocalValue):
         now_s = asyncio.get_running_loop().time
         while True:
             began_s = now_s()
-            await self.context.give_way()
+            await self.context.defer_to_leases()
             is_sent = await self._write() and not await deliver(self.sender, self.secret_keys, monitor, self._message())
             await asyncio.sleep(began_s + (monitor.alive_every_s if is_sent else RETRY_S) - now_s())
 

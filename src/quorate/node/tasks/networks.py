@@ -29,7 +29,7 @@ from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
 
-BURST_S: Final = 0.05
+DEBOUNCE_S: Final = 0.05
 """The debounce delay after a change of an interface.
 
 An interface that goes down loses its addresses, and the kernel reports each one separately."""
@@ -56,7 +56,7 @@ class NetworkTask:
         self._own_addresses = frozenset[tuple[int, str]]()
         """The pairs of interface index and address, as last read."""
 
-    def changed(self, batch: WatchBatch | None) -> None:
+    def on_change(self, batch: WatchBatch | None) -> None:
         """Recheck the networks after a relevant store change. `batch` is None if everything may have changed."""
         if batch is None or any(c.key.startswith(_WATCHED_KEYS) or c.key.endswith("/adapters") for c in batch.changes):
             self._wake.set()
@@ -64,10 +64,10 @@ class NetworkTask:
     async def run(self) -> None:
         """Keep this node's interfaces and the cluster's networks up to date in the store. Never returns."""
         loop = asyncio.get_running_loop()
-        news: NetworkChangeSocket | None = None
+        netlink: NetworkChangeSocket | None = None
         try:
-            news = NetworkChangeSocket(self._interfaces_changed)
-            loop.add_reader(news.fileno(), news.read)
+            netlink = NetworkChangeSocket(self._interfaces_changed)
+            loop.add_reader(netlink.fileno(), netlink.read)
         except OSError as problem:
             log.warning("networks", detail=f"changes of links are not watched: {problem}")
         try:
@@ -75,7 +75,7 @@ class NetworkTask:
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(CHECK_INTERVAL_S):
                         await self._wake.wait()
-                await asyncio.sleep(BURST_S)
+                await asyncio.sleep(DEBOUNCE_S)
                 self._wake.clear()
                 try:
                     settled = await self._write()
@@ -86,13 +86,13 @@ class NetworkTask:
                     self._wake.set()
                     await asyncio.sleep(RETRY_S)
         finally:
-            if news is not None:
-                loop.remove_reader(news.fileno())
-                news.close()
+            if netlink is not None:
+                loop.remove_reader(netlink.fileno())
+                netlink.close()
 
-    def _interfaces_changed(self, news: NetworkChange) -> None:
+    def _interfaces_changed(self, change: NetworkChange) -> None:
         """Reread all interfaces after a change, unless only a known address's lifetime was renewed."""
-        if not isinstance(news, AddressAdded) or (news.interface_index, news.address) not in self._own_addresses:
+        if not isinstance(change, AddressAdded) or (change.interface_index, change.address) not in self._own_addresses:
             self._wake.set()
 
     # ---------------------------------------------------------------- writing

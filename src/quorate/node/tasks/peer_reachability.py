@@ -19,7 +19,7 @@ from quorate.runtime.clock import boot_time_s
 
 CHECK_INTERVAL_S: Final = 1.0
 CHECK_MEMBERS_EVERY: Final = 5
-RAREST_CHECK: Final = 30
+MAX_CHECK_EVERY: Final = 30
 """Responsive etcd members are probed only once in 5 to 30 checks: the more nodes probe, the less often."""
 MAX_MISSES: Final = 3
 STATUS_DELAY_S: Final = 1.0
@@ -58,10 +58,10 @@ class PeerReachabilityTask:
     async def run(self) -> None:
         """Check the other nodes every second, until the task is cancelled."""
         while True:
-            await self._context.rest(CHECK_INTERVAL_S)
-            await self.look()
+            await self._context.wait_for_next_check(CHECK_INTERVAL_S)
+            await self.check()
 
-    async def look(self) -> None:
+    async def check(self) -> None:
         """Check the other nodes once, and put the results in the cache."""
         view, timings = self._view, self._context.timings
         last_turn_s = path_report_delay_s(view, max(view.nodes, default=0), timings)
@@ -72,9 +72,9 @@ class PeerReachabilityTask:
         results = await asyncio.gather(*(self._serves(node) for node in nodes))
         view.unadmitted_members = frozenset(node for node, serves in zip(nodes, results, strict=True) if serves)
         self._checks += 1
-        every = max(CHECK_MEMBERS_EVERY, 0 if self._missed else min(len(view.nodes), RAREST_CHECK))
+        every = max(CHECK_MEMBERS_EVERY, 0 if self._missed else min(len(view.nodes), MAX_CHECK_EVERY))
         if self._checks % every == 0:
-            await self._context.give_way()
+            await self._context.defer_to_leases()
             await self._check_members()
 
     async def _check_members(self) -> None:

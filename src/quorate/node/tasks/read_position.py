@@ -17,7 +17,7 @@ from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.runtime.threads import in_thread
 
-PAUSE_S: Final = 0.3
+SAVE_INTERVAL_S: Final = 0.3
 READ_TIMEOUT_S: Final = 1.0
 
 
@@ -29,7 +29,7 @@ class ReadPosition(Value, frozen=True, kw_only=True):
     formed: int
     """The revision of the newest cluster formation that this node has read, or 0."""
 
-    def goes_on(self, generation: int, revision: int, formed: int) -> bool:
+    def is_contained_in(self, generation: int, revision: int, formed: int) -> bool:
         """Return True if a store contains everything that this node has read.
 
         `revision` is the store's newest revision, and `formed` the one at which the cluster was last formed. If this
@@ -56,7 +56,7 @@ class ReadPositionTask:
         """Save the read position whenever it advances. Never returns."""
         written = self._previous
         while True:
-            await self._context.rest(PAUSE_S)
+            await self._context.wait_for_next_check(SAVE_INTERVAL_S)
             position, formed = self._view.position, self._view.formed.revision if self._view.formed else 0
             if not position.revision:
                 continue
@@ -75,7 +75,9 @@ class ReadPositionTask:
         now = await self._store.read(keys=[keys.FORMED], timeout_s=READ_TIMEOUT_S)
         formed = now.get(keys.FORMED)
         at = now.position
-        return formed is not None and not self._previous.goes_on(at.generation, at.revision, formed.mod_revision)
+        return formed is not None and not self._previous.is_contained_in(
+            at.generation, at.revision, formed.mod_revision
+        )
 
 
 def _load(path: Path) -> ReadPosition | None:

@@ -15,7 +15,7 @@ from quorate.node.context import NodeContext
 V = TypeVar("V", bound=Value)
 
 
-class Wake:
+class Waker:
     """Wakes a task when records with these key prefixes change, and periodically to catch local changes."""
 
     def __init__(self, watched_keys: tuple[str, ...], interval_s: float) -> None:
@@ -23,12 +23,12 @@ class Wake:
         self._interval_s = interval_s
         self._event = asyncio.Event()
 
-    def changed(self, batch: WatchBatch | None) -> None:
+    def on_change(self, batch: WatchBatch | None) -> None:
         """Handle a store change. `batch` is None if everything may have changed."""
         if batch is None or any(change.key.startswith(self._watched_keys) for change in batch.changes):
             self._event.set()
 
-    def repeat(self) -> None:
+    def trigger(self) -> None:
         """Make the next `wait` return immediately."""
         self._event.set()
 
@@ -40,7 +40,7 @@ class Wake:
         self._event.clear()
 
 
-async def write_report(context: NodeContext, kind: keys.StatusKind, known: Versioned[V] | None, status: V) -> bool:
+async def write_status(context: NodeContext, kind: keys.StatusKind, known: Versioned[V] | None, status: V) -> bool:
     """Write one of this node's status records. Return False if another write came first. Raises StoreError.
 
     `known` is the last record of this kind. Nothing is written after an eviction, or if another process has become this

@@ -23,7 +23,7 @@ from quorate.ports.store import StoreError
 START_DELAY_S: Final = 120.0
 CHECK_INTERVAL_S: Final = 3600.0
 READ_TIMEOUT_S: Final = 15.0
-BATCH: Final = 400
+BATCH_SIZE: Final = 400
 """How many audit records are deleted in one transaction. Each audit record needs two deletions."""
 
 
@@ -39,7 +39,7 @@ class RetentionTask:
         """Delete old history and used tokens once an hour."""
         await asyncio.sleep(START_DELAY_S)
         while True:
-            await self._context.give_way()
+            await self._context.defer_to_leases()
             try:
                 await self.check()
             except StoreError as problem:
@@ -63,8 +63,8 @@ class RetentionTask:
             keep_days=cluster.history_keep_days,
             keep_number=cluster.history_keep_number,
         )
-        for first in range(0, len(deletable), BATCH):
-            part = deletable[first : first + BATCH]
+        for first in range(0, len(deletable), BATCH_SIZE):
+            part = deletable[first : first + BATCH_SIZE]
             writes: list[Write] = [Delete(prefix + entry.id) for entry in part for prefix in (keys.AUDIT, keys.PAST)]
             writes.append(Put(keys.HISTORY_FLOOR, encode(HistoryFloor(revision=part[-1].revision))))
             if not (await self._store.commit([guard], writes)).succeeded:
@@ -75,8 +75,8 @@ class RetentionTask:
             keep_days=cluster.token_keep_days,
             keep_number=cluster.token_keep_number,
         )
-        for first in range(0, len(spent), BATCH):
-            await self._store.commit([guard], [Delete(key) for key in spent[first : first + BATCH]])
+        for first in range(0, len(spent), BATCH_SIZE):
+            await self._store.commit([guard], [Delete(key) for key in spent[first : first + BATCH_SIZE]])
         if deletable or spent:
             log.info(
                 "history", detail=f"deleted: old history ({len(deletable)}), used or expired tokens ({len(spent)})"

@@ -11,7 +11,7 @@ from quorate.resources.server_processes import FINDERS, FoundServer, ServerKey, 
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 
-USERS_VALID_S: Final = 60.0
+USER_CACHE_TTL_S: Final = 60.0
 """How long user IDs are cached, because each lookup can query an LDAP server."""
 
 
@@ -45,7 +45,7 @@ class ServerSearch:
         names = {key.users for key in servers.values()}
         if names != set(self._users) or boot_time_s() >= self._users_until_s:
             self._users = {users: user_ids(users) for users in names}
-            self._users_until_s = boot_time_s() + USERS_VALID_S
+            self._users_until_s = boot_time_s() + USER_CACHE_TTL_S
         current = set(processes_of({user for ids in self._users.values() for user in ids}))
         known = {entry: one for entry, one in self._processes.items() if entry in current}
         for entry in current - known.keys():

@@ -20,7 +20,7 @@ from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.type_reports import TypesStatus
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.reports import Wake, write_report
+from quorate.node.tasks.reports import Waker, write_status
 from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
 
@@ -41,7 +41,7 @@ class TypeReportTask:
         self._context = context
         self._found = found
         self._types = types
-        self.wake = Wake((keys.SPEC_RESOURCE, keys.SPEC_TYPE, keys.MEMBER), CHECK_INTERVAL_S)
+        self.wake = Waker((keys.SPEC_RESOURCE, keys.SPEC_TYPE, keys.MEMBER), CHECK_INTERVAL_S)
 
     async def run(self) -> None:
         """Check the types of all resources periodically. Never returns."""
@@ -53,7 +53,9 @@ class TypeReportTask:
             registered = {name: known.record for name, known in view.registered_types.items()}
             damaged = [key.removeprefix(keys.SPEC_TYPE) for key in view.corrupt if key.startswith(keys.SPEC_TYPE)]
             # This does not wait for the admission, so that a node which comes back starts the newest code.
-            not_stored = await in_thread(store_types, self._context.file_paths.registered_types, registered, damaged)
+            not_stored = await in_thread(
+                write_type_files, self._context.file_paths.registered_types, registered, damaged
+            )
             if not self._context.is_up():
                 continue  # the admission of this node wakes this task again
             used = {known.record.type for known in view.stored_resources.values()}
@@ -84,11 +86,13 @@ class TypeReportTask:
         known = self._context.view.types.get(self._context.node)
         if report == (known.record if known is not None else TypesStatus()):
             return
-        if not await write_report(self._context, "types", known, report):
-            self.wake.repeat()
+        if not await write_status(self._context, "types", known, report):
+            self.wake.trigger()
 
 
-def store_types(directory: Path, registered: Mapping[str, RegisteredType], kept: Collection[str]) -> dict[str, str]:
+def write_type_files(
+    directory: Path, registered: Mapping[str, RegisteredType], kept: Collection[str]
+) -> dict[str, str]:
     """Write each registered type's file to `directory`, and delete all other types there except those in `kept`.
 
     Return the types whose files cannot be written, each with the reason.
@@ -96,7 +100,7 @@ def store_types(directory: Path, registered: Mapping[str, RegisteredType], kept:
     not_stored: dict[str, str] = {}
     for name, record in registered.items():
         try:
-            _store(directory / f"{name}.py", record.code.encode())
+            _write_if_changed(directory / f"{name}.py", record.code.encode())
         except OSError as problem:
             not_stored[name] = f"its file cannot be written in {directory}: {problem.strerror or problem}"
     for file in directory.glob("*.py"):
@@ -108,7 +112,7 @@ def store_types(directory: Path, registered: Mapping[str, RegisteredType], kept:
     return not_stored
 
 
-def _store(file: Path, code: bytes) -> None:
+def _write_if_changed(file: Path, code: bytes) -> None:
     """Write a file only if its content differs: resource hosts take a new mtime for a new version."""
     if file.is_file() and file.read_bytes() == code:
         return

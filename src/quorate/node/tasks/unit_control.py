@@ -20,7 +20,7 @@ from quorate.model.resources.units import UnitsStatus, UnitState, is_needed_by_m
 from quorate.model.resources.workload import wants_online
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.reports import Wake, write_report
+from quorate.node.tasks.reports import Waker, write_status
 from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
 
@@ -37,8 +37,8 @@ class UnitControlTask:
 
     def __init__(self, context: NodeContext) -> None:
         self._context = context
-        self.wake = Wake((keys.SPEC_RESOURCE, keys.INTENT_GROUP, keys.ASSIGNMENT, keys.MEMBER), CHECK_INTERVAL_S)
-        self._has_systemd = context.file_paths.is_machine and systemd.is_running()
+        self.wake = Waker((keys.SPEC_RESOURCE, keys.INTENT_GROUP, keys.ASSIGNMENT, keys.MEMBER), CHECK_INTERVAL_S)
+        self._has_systemd = context.file_paths.owns_machine and systemd.is_running()
         """False for a node that is only a process among others on its machine, as in a lab without namespaces."""
         self._must_reload = False
         self._stopping = set[str]()
@@ -56,7 +56,7 @@ class UnitControlTask:
                 log.warning("unit control", detail=f"not all units are under the control of the cluster: {problem}")
                 settled = False
             if not settled:
-                self.wake.repeat()
+                self.wake.trigger()
                 await asyncio.sleep(RETRY_S)
 
     async def _take_control(self) -> UnitsStatus:
@@ -121,7 +121,7 @@ class UnitControlTask:
         known = context.view.units.get(context.node)
         if (known.record if known is not None else None) == status or (known is None and not status.units):
             return True
-        return await write_report(context, "units", known, status)
+        return await write_status(context, "units", known, status)
 
 
 async def _runs_outside(unit: str, form: UnitAnalysis, *, runs: bool) -> bool:

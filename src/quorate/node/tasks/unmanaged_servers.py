@@ -23,7 +23,7 @@ from quorate.model.resources.workload import ResourceSpec, should_be_online
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.log import log
-from quorate.node.tasks.reports import Wake, write_report
+from quorate.node.tasks.reports import Waker, write_status
 from quorate.node.tasks.server_search import ServerSearch
 from quorate.ports.store import StoreError
 from quorate.resources.postgresql.manifest import MANIFEST as POSTGRESQL
@@ -42,7 +42,7 @@ GRACE_S: Final = 3.0
 """The grace period for a clean stop. It is shorter than the time that a start waits before the group fails over."""
 RECHECK_S: Final = 10.0
 """After a maintenance, the owner gets this time to report that its virtual machine was moved by hand."""
-SHOWN_S: Final = 600.0
+REPORT_STOPPED_S: Final = 600.0
 SEARCH_TIMEOUT_S: Final = 5.0
 """The timeout of a search. A hung search delays those for other types once, by this time."""
 JOIN_TIMEOUT_S: Final = 20.0
@@ -50,7 +50,7 @@ JOIN_TIMEOUT_S: Final = 20.0
 _DEFAULTS: Final = {kind.name: {one.name: one.default for one in kind.properties} for kind in (POSTGRESQL, REDIS)}
 
 
-class Watch(Value, frozen=True, kw_only=True):
+class WatchedServer(Value, frozen=True, kw_only=True):
     """What this node last knew about a resource whose server it searches for."""
 
     name: str
@@ -70,9 +70,9 @@ class UnmanagedServerTask:
 
     def __init__(self, context: NodeContext, sentinel: int, search_timeout_s: float = SEARCH_TIMEOUT_S) -> None:
         self._context = context
-        self.wake = Wake((keys.SPEC_RESOURCE, keys.INTENT_GROUP, keys.MEMBER), IDLE_INTERVAL_S)
+        self.wake = Waker((keys.SPEC_RESOURCE, keys.INTENT_GROUP, keys.MEMBER), IDLE_INTERVAL_S)
         self.report = ServersStatus()
-        self._watches: Mapping[str, Watch] = {}
+        self._watches: Mapping[str, WatchedServer] = {}
         self._must_save, self._must_report = asyncio.Event(), asyncio.Event()
         self._searches = {kind: ServerSearch(kind, sentinel, search_timeout_s) for kind in FINDERS}
         self._disk = DiskWork("the disk of this node", search_timeout_s)
@@ -87,7 +87,9 @@ class UnmanagedServerTask:
         """Read the list of servers from the disk, if that is possible."""
         file = self._context.file_paths.watched_servers
         with contextlib.suppress(OSError, CorruptData, DiskNotResponding):
-            self._watches = self._watches or decode(await self._disk.run(file.read_bytes), dict[str, Watch], str(file))
+            self._watches = self._watches or decode(
+                await self._disk.run(file.read_bytes), dict[str, WatchedServer], str(file)
+            )
 
     async def run(self) -> None:
         """Search for unmanaged servers and stop them. Never returns."""
@@ -114,7 +116,7 @@ class UnmanagedServerTask:
         unchecked = tuple(kind for kind, search in self._searches.items() if search.has_failed)
         unknown = {resource for resource, watch in watches.items() if watch.key.type in unchecked}
         running = {resource: shown for resource, shown in self.report.running.items() if resource in unknown}
-        current: Mapping[str, Watch] = (
+        current: Mapping[str, WatchedServer] = (
             {} if is_joining and self._context.view.cluster is None else self._current_watches()
         )
         new, self._seen = found.keys() - self._seen, set(found)
@@ -136,14 +138,16 @@ class UnmanagedServerTask:
                 running[resource] = shown
         for resource in self._stopping.keys() - found.keys() - unknown:
             self._stopped[resource] = now_s, self._stopping.pop(resource)[1]
-        self._stopped = {r: one for r, one in self._stopped.items() if r in watches and now_s < one[0] + SHOWN_S}
+        self._stopped = {
+            r: one for r, one in self._stopped.items() if r in watches and now_s < one[0] + REPORT_STOPPED_S
+        }
         stopped = {resource: shown for resource, (_, shown) in self._stopped.items()}
         self.report = ServersStatus(running=running, stopped=stopped, guarded=dict(self._guarded), unchecked=unchecked)
         self._must_report.set()
         return bool(new) or any(now_s < since_s + 2 * GRACE_S for since_s, _ in self._stopping.values())
 
     def _handle(
-        self, resource: str, watch: Watch, found: FoundServer, now_s: float, lease: LeaseState
+        self, resource: str, watch: WatchedServer, found: FoundServer, now_s: float, lease: LeaseState
     ) -> UnmanagedServer | None:
         """Stop a server if that is allowed. Return it for the report, unless it may be the cluster's own."""
         action: Action = "stop" if watch.may_stop and watch.has_data_of(found) else "report"
@@ -172,19 +176,19 @@ class UnmanagedServerTask:
                 send_signal(process, signal.SIGKILL)
         return shown if action in {"report", "stop"} else None
 
-    def _current_watches(self) -> Mapping[str, Watch]:
+    def _current_watches(self) -> Mapping[str, WatchedServer]:
         view = self._context.view
         if view.cluster is None:
             return self._watches
         specs = (known.record for known in view.stored_resources.values())
         return {spec.id: self._watch_of(spec) for spec in specs if spec.type in FINDERS}
 
-    def _watch_of(self, spec: ResourceSpec) -> Watch:
+    def _watch_of(self, spec: ResourceSpec) -> WatchedServer:
         context, view = self._context, self._context.view
         known, is_wanted = view.replication.get(spec.id), should_be_online(spec, view.intent(spec.group))
         # On a node that can never have a replica, a copy of the database is the administrator's own.
         is_ours = not spec.possible_owners or context.node in spec.possible_owners
-        return Watch(
+        return WatchedServer(
             name=view.resource_name(spec),
             key=ServerKey.of(spec.type, spec.id, _DEFAULTS.get(spec.type, {}) | spec.properties),
             is_wanted=is_wanted,
@@ -192,7 +196,7 @@ class UnmanagedServerTask:
             data=known.record.data.partition("#")[0] if is_ours and known and not known.record.adoption else "",
         )
 
-    async def _find(self, watches: Mapping[str, Watch]) -> dict[str, FoundServer]:
+    async def _find(self, watches: Mapping[str, WatchedServer]) -> dict[str, FoundServer]:
         servers, found = {resource: watch.key for resource, watch in watches.items()}, dict[str, FoundServer]()
         for search in self._searches.values():
             found |= await search.run(servers)
@@ -229,7 +233,7 @@ class UnmanagedServerTask:
             if context.is_up() and replace(servers_report(context.view, context.node), incarnation="") != self.report:
                 status = replace(self.report, incarnation=context.membership.incarnation)
                 with contextlib.suppress(StoreError):  # the next search retries
-                    await write_report(context, "servers", context.view.servers.get(context.node), status)
+                    await write_status(context, "servers", context.view.servers.get(context.node), status)
 
     def problems(self) -> list[Problem]:
         """Return the problems that the store does not show yet."""

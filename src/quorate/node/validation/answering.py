@@ -10,21 +10,21 @@ from quorate.model.base import Value, decode, encode, replace
 from quorate.model.problems import Refused
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings, load
-from quorate.node.validation.dialogue import LINE_LIMIT_BYTES, Listening
+from quorate.node.validation.dialogue import MAX_LINE_BYTES, Listening
 from quorate.node.validation.facts import collect_facts, resolve, wall_time_s
 from quorate.node.validation.free_machine import measure_sync_ms, storage_problems, used_ports
-from quorate.node.validation.probes import Listener, send_probes
-from quorate.node.validation.shared_disks import SharedDisks, keys_of, uses_of
-from quorate.node.validation.shared_locks import SharedLocks
+from quorate.node.validation.probes import ProbeListener, send_probes
+from quorate.node.validation.shared_disks import ReservationTest, disk_uses, reservation_keys
+from quorate.node.validation.shared_locks import LockTest
 from quorate.runtime.threads import in_thread
 from quorate.schema.probes import ProbePlan
 from quorate.schema.validation import MachineFacts
 
-LONGEST_WAIT_S: Final = 60.0
+IDLE_TIMEOUT_S: Final = 60.0
 """This machine stops listening if the initiator is silent for this long."""
 
 
-async def machine_facts(file_paths: FilePaths, storage: Iterable[str] = ()) -> MachineFacts:
+async def examine_machine(file_paths: FilePaths, storage: Iterable[str] = ()) -> MachineFacts:
     """Collect this machine's facts.
 
     If no node runs here, also test its ports and its disk's speed. `storage` has the shared directories and disks to
@@ -42,16 +42,16 @@ async def machine_facts(file_paths: FilePaths, storage: Iterable[str] = ()) -> M
         in_thread(measure_sync_ms, file_paths),
     )
     unfit = [problem for path in storage for problem in await storage_problems(path)]
-    disks, keys = await in_thread(uses_of, storage), await in_thread(keys_of, storage)
+    disks, keys = await in_thread(disk_uses, storage), await in_thread(reservation_keys, storage)
     problems = (*facts.problems, *ports)
     return replace(facts, problems=problems, storage_problems=tuple(unfit), storage=keys, disks=disks, sync_ms=sync_ms)
 
 
-async def respond_on_pipes(file_paths: FilePaths, storage: Iterable[str], given: BinaryIO, output: BinaryIO) -> None:
+async def respond_on_pipes(file_paths: FilePaths, storage: Iterable[str], source: BinaryIO, output: BinaryIO) -> None:
     """Take part in a validation over standard input and output, until the initiator closes them."""
-    lines = asyncio.StreamReader(limit=LINE_LIMIT_BYTES)
+    lines = asyncio.StreamReader(limit=MAX_LINE_BYTES)
     loop = asyncio.get_running_loop()
-    await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), given)
+    await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), source)
 
     def send(line: bytes) -> None:
         output.write(line)
@@ -68,13 +68,13 @@ async def respond(
     def send(value: Value) -> None:
         write(encode(value) + b"\n")
 
-    facts = await machine_facts(file_paths, storage)
+    facts = await examine_machine(file_paths, storage)
     send(replace(facts, wall_time_s=wall_time_s()))
     if not (line := await _next_line(lines)):
         return
     plan = decode(line, ProbePlan, "plan")
-    listener, locks = Listener(plan), SharedLocks(storage, plan.secret)
-    disks = await in_thread(SharedDisks, plan.disks, plan.secret, plan.own)
+    listener, locks = ProbeListener(plan), LockTest(storage, plan.secret)
+    disks = await in_thread(ReservationTest, plan.disks, plan.secret, plan.own)
     is_first = plan.own == 0 and not plan.has_nodes  # otherwise, a node holds the locks
     try:
         await listener.start()
@@ -100,7 +100,7 @@ async def respond(
 async def _next_line(lines: asyncio.StreamReader) -> bytes:
     """Return the next message, or empty bytes if the initiator has gone."""
     try:
-        async with asyncio.timeout(LONGEST_WAIT_S):
+        async with asyncio.timeout(IDLE_TIMEOUT_S):
             return await lines.readline()
     except TimeoutError:
         return b""

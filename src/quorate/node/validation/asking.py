@@ -16,12 +16,12 @@ from quorate.core.validation.storage import unused_disks
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.shown_text import pluralize
 from quorate.node.config.settings import Settings
-from quorate.node.validation.conversation import TIMEOUT_S, Conversation, Silent
+from quorate.node.validation.conversation import TIMEOUT_S, MachineUnreachable, ValidationSession
 from quorate.node.validation.dialogue import HeardProbes, Listening
 from quorate.node.validation.facts import wall_time_s
 from quorate.node.validation.joining import RunningCluster
-from quorate.node.validation.shared_disks import keys_of
-from quorate.node.validation.shared_locks import SharedLocks
+from quorate.node.validation.shared_disks import reservation_keys
+from quorate.node.validation.shared_locks import LockTest
 from quorate.ports.quorum_storage import StorageLost
 from quorate.schema.probes import JoiningResponse, ProbePlan, SentProbes, Target
 from quorate.schema.validation import MachineFacts, MeasuredPath
@@ -31,15 +31,15 @@ T = TypeVar("T")
 
 class _Machine(LocalValue):
     name: str
-    conversation: Conversation
+    session: ValidationSession
     facts: MachineFacts
     ahead_s: float
 
 
 async def measure_machines(
-    openings: Mapping[str, Awaitable[Conversation]],
+    openings: Mapping[str, Awaitable[ValidationSession]],
     settings: Settings,
-    say: Callable[[str], None],
+    report: Callable[[str], None],
     *,
     storage: Iterable[str] = (),
     reserves: bool = False,
@@ -54,31 +54,31 @@ async def measure_machines(
     """
     nodes = cluster.nodes if cluster is not None else {}
     keys, secret = dict.fromkeys(storage, ""), secrets.token_hex(16)
-    locks, worker = SharedLocks(keys, secret), Worker("the shared storage", TIMEOUT_S)
+    locks, worker = LockTest(keys, secret), Worker("the shared storage", TIMEOUT_S)
     openings = {f"{name}'" if name in nodes else name: opening for name, opening in openings.items()}
-    say(f"asking {pluralize(len(openings), 'machine')}: {', '.join(openings)}")
-    conversations: list[Conversation] = []
+    report(f"asking {pluralize(len(openings), 'machine')}: {', '.join(openings)}")
+    sessions: list[ValidationSession] = []
     silent: dict[str, str] = {}
 
     async def begin(name: str) -> _Machine:
-        conversation = await openings[name]
-        conversations.append(conversation)
-        facts = await conversation.receive(MachineFacts)
-        return _Machine(name, conversation, facts, facts.wall_time_s - wall_time_s())
+        session = await openings[name]
+        sessions.append(session)
+        facts = await session.receive(MachineFacts)
+        return _Machine(name, session, facts, facts.wall_time_s - wall_time_s())
 
     try:
         machines = await _gather_responses({name: begin(name) for name in openings}, silent)
         if cluster is not None:
             with contextlib.suppress(StorageLost):  # then the new machines do not see the lock, and report this
                 await worker.run(locks.hold)
-                keys = await worker.run(partial(keys_of, keys))
+                keys = await worker.run(partial(reservation_keys, keys))
         found, response = await _measure_paths(
-            machines, settings, silent, say, secret=secret, reserves=reserves, cluster=cluster
+            machines, settings, silent, report, secret=secret, reserves=reserves, cluster=cluster
         )
     finally:
         with contextlib.suppress(StorageLost):
             await worker.run(locks.close)
-        await asyncio.gather(*(conversation.close() for conversation in conversations))
+        await asyncio.gather(*(conversation.close() for conversation in sessions))
     found = replace(
         found,
         machines={name: machine.facts for name, machine in machines.items() if name not in silent},
@@ -94,7 +94,7 @@ async def _gather_responses(requests: Mapping[str, Awaitable[T]], silent: dict[s
     responses = await asyncio.gather(*requests.values(), return_exceptions=True)
     found: dict[str, T] = {}
     for name, response in zip(requests, responses, strict=True):
-        if isinstance(response, Silent):
+        if isinstance(response, MachineUnreachable):
             silent[name] = str(response)
         elif isinstance(response, BaseException):
             raise response
@@ -107,7 +107,7 @@ async def _measure_paths(
     machines: Mapping[str, _Machine],
     settings: Settings,
     silent: dict[str, str],
-    say: Callable[[str], None],
+    report: Callable[[str], None],
     *,
     secret: str,
     reserves: bool,
@@ -123,7 +123,7 @@ async def _measure_paths(
     if not free or len(facts) < 2:
         return Measurements({}), None
     networks = {name: found for name, found in common_networks(facts).items() if found.keys() & free.keys()}
-    say(f"testing {pluralize(len(networks), 'network')} between the machines: {', '.join(networks) or 'none'}")
+    report(f"testing {pluralize(len(networks), 'network')} between the machines: {', '.join(networks) or 'none'}")
     plan = ProbePlan(
         own=-1,
         secret=secret,
@@ -132,15 +132,15 @@ async def _measure_paths(
     )
     plans = {name: encode(replace(plan, own=number)) for number, name in enumerate(free)}
     listening = await _gather_responses(
-        {name: machine.conversation.request(Listening, plans[name]) for name, machine in free.items()}, silent
+        {name: machine.session.request(Listening, plans[name]) for name, machine in free.items()}, silent
     )
-    sending = _gather_responses({name: free[name].conversation.request(SentProbes) for name in listening}, silent)
+    sending = _gather_responses({name: free[name].session.request(SentProbes) for name in listening}, silent)
     response = None
     if cluster is not None:
         sent, response = await asyncio.gather(sending, cluster.check(plan, {name: facts[name] for name in free}))
     else:
         sent = await sending
-    heard = await _gather_responses({name: free[name].conversation.request(HeardProbes) for name in sent}, silent)
+    heard = await _gather_responses({name: free[name].session.request(HeardProbes) for name in sent}, silent)
     all_sent = sent | (response.sent if response is not None else {})
     found = Measurements(
         {},

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import Final, TypeVar
 
 from quorate.model.base import CorruptData, Value, decode
-from quorate.node.validation.dialogue import LINE_LIMIT_BYTES
+from quorate.node.validation.dialogue import MAX_LINE_BYTES
 from quorate.runtime.child_programs import start_owned, stop_owned
 from quorate.runtime.process_setup import callers_environment
 
@@ -19,11 +19,11 @@ TIMEOUT_S: Final = 20.0
 """The timeout for one response of a machine."""
 
 
-class Silent(Exception):
+class MachineUnreachable(Exception):
     """A machine does not respond. The message says why."""
 
 
-class Conversation:
+class ValidationSession:
     """A request-response session with one machine that runs `quorate validate` as a responder."""
 
     def __init__(
@@ -36,22 +36,22 @@ class Conversation:
         self._reader, self._writer, self._process = reader, writer, process
 
     async def receive(self, kind: type[V]) -> V:
-        """Return the next message of the machine. Raises Silent."""
+        """Return the next message of the machine. Raises MachineUnreachable."""
         try:
             async with asyncio.timeout(TIMEOUT_S):
                 line = await self._reader.readline()
                 if not line:
-                    raise Silent(await self._last_error())
+                    raise MachineUnreachable(await self._last_error())
                 return decode(line, kind, "answer")
         except TimeoutError:
-            raise Silent(f"no response within {TIMEOUT_S:.0f} s") from None
+            raise MachineUnreachable(f"no response within {TIMEOUT_S:.0f} s") from None
         except (CorruptData, ValueError) as problem:
-            raise Silent(f"its response cannot be read: {problem}") from problem
+            raise MachineUnreachable(f"its response cannot be read: {problem}") from problem
         except OSError as problem:
-            raise Silent(str(problem)) from problem
+            raise MachineUnreachable(str(problem)) from problem
 
     async def request(self, kind: type[V], message: bytes = b"") -> V:
-        """Send a message and return the response. Raises Silent."""
+        """Send a message and return the response. Raises MachineUnreachable."""
         with contextlib.suppress(OSError):  # `receive` then fails too
             self._writer.write(message + b"\n")
             await self._writer.drain()
@@ -75,18 +75,18 @@ class Conversation:
     async def _last_error(self) -> str:
         errors = self._process.stderr if self._process is not None else None
         printed = b""
-        while errors is not None and (more := await errors.read(LINE_LIMIT_BYTES)):
-            printed = (printed + more)[-LINE_LIMIT_BYTES:]
+        while errors is not None and (more := await errors.read(MAX_LINE_BYTES)):
+            printed = (printed + more)[-MAX_LINE_BYTES:]
         words = printed.decode(errors="replace").split()
         return " ".join(words)[-ERROR_LENGTH:] or "it exited without a response"
 
 
-async def run_command(argv: Sequence[str]) -> Conversation:
-    """Start a command that runs `quorate validate --answer` on a machine. Raises Silent."""
+async def open_command_session(argv: Sequence[str]) -> ValidationSession:
+    """Start a command that runs `quorate validate --answer` on a machine. Raises MachineUnreachable."""
     try:
-        process = await start_owned(argv, callers_environment(), line_bytes=LINE_LIMIT_BYTES)
+        process = await start_owned(argv, callers_environment(), line_bytes=MAX_LINE_BYTES)
     except OSError as problem:
-        raise Silent(str(problem)) from problem
+        raise MachineUnreachable(str(problem)) from problem
     assert process.stdin is not None
     assert process.stdout is not None
-    return Conversation(process.stdout, process.stdin, process)
+    return ValidationSession(process.stdout, process.stdin, process)

@@ -22,7 +22,7 @@ from typing import Final
 
 from quorate.model.base import Value
 
-LINE_LIMIT_BYTES: Final = 4 << 20
+MAX_LINE_BYTES: Final = 4 << 20
 """The maximum size of a message."""
 
 

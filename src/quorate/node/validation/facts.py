@@ -31,7 +31,7 @@ from quorate.node.etcd.release_check import check_etcd
 from quorate.runtime.threads import in_thread
 from quorate.schema.validation import MachineAddress, MachineFacts
 
-PROGRAMS: Final = ("podman", "virsh", "vgs", "ganesha.nfsd", "smbd", "nsupdate", "mount.nfs", "mount.cifs")
+OPTIONAL_PROGRAMS: Final = ("podman", "virsh", "vgs", "ganesha.nfsd", "smbd", "nsupdate", "mount.nfs", "mount.cifs")
 """Programs that only some resource types need."""
 PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 DNS_TIMEOUT_S: Final = 3.0
@@ -69,8 +69,8 @@ def _read_facts(file_paths: FilePaths, host_name: str) -> MachineFacts:
         etcd=etcd,
         kernel=".".join(platform.release().split(".")[:2]),
         machine_id=_machine_id(),
-        programs=tuple(program for program in PROGRAMS if shutil.which(program, path=PATH)),
-        clock_synchronised=_is_clock_synchronised(),
+        programs=tuple(program for program in OPTIONAL_PROGRAMS if shutil.which(program, path=PATH)),
+        clock_synchronised=_is_clock_synchronized(),
         problems=problems,
     )
 
@@ -121,19 +121,19 @@ def _machine_id() -> str:
         return ""
 
 
-def _is_clock_synchronised() -> bool:
+def _is_clock_synchronized() -> bool:
     """Return True if the kernel says that NTP keeps the clock synchronized (man 2 adjtimex)."""
     request = ctypes.create_string_buffer(_TIMEX_BYTES)  # only zeros: change nothing
     return int(ctypes.CDLL(None).ntp_adjtime(request)) != _CLOCK_ERROR
 
 
-def other_addresses() -> list[str]:
+def reachable_addresses() -> list[str]:
     """Return the addresses at which other machines could reach this one."""
     return [address.address for _, address in _reachable()]
 
 
-def own_interfaces() -> tuple[str, ...]:
-    """Return the same addresses as `other_addresses`, each with its prefix length."""
+def reachable_cidrs() -> tuple[str, ...]:
+    """Return the same addresses as `reachable_addresses`, each with its prefix length."""
     return tuple(f"{one.address}/{one.prefix_length}" for _, one in _reachable())
 
 
@@ -149,7 +149,7 @@ def _reachable() -> list[tuple[Link, InterfaceAddress]]:
     ]
 
 
-def largest_packets() -> dict[str, int]:
+def mtu_by_address() -> dict[str, int]:
     """Return the MTU for each of this machine's addresses."""
     return {one.address: link.mtu or 1500 for link, one in _reachable()}
 

@@ -22,8 +22,8 @@ from typing import Final
 
 from quorate.adapters import pki
 from quorate.model.problems import Refused, error
-from quorate.node.validation.conversation import Conversation
-from quorate.node.validation.dialogue import LINE_LIMIT_BYTES
+from quorate.node.validation.conversation import ValidationSession
+from quorate.node.validation.dialogue import MAX_LINE_BYTES
 from quorate.wire.join_token import SECRET_BYTES, JoinToken, encode_token
 
 HELLO_TIMEOUT_S: Final = 5.0
@@ -33,7 +33,7 @@ CONNECT_TIMEOUT_S: Final = 5.0
 
 async def wait_for_machines(
     count: int, own_name: str, endpoints: Iterable[tuple[str, int]], show: Callable[[str], None]
-) -> dict[str, Conversation]:
+) -> dict[str, ValidationSession]:
     """Wait until `count` other machines have connected, and return their sessions by host name.
 
     `endpoints` has this machine's addresses, all with the same port. `show` is called with the token for the other
@@ -42,7 +42,7 @@ async def wait_for_machines(
     endpoints = tuple(endpoints)
     port = endpoints[0][1]
     secret = secrets.token_bytes(SECRET_BYTES)
-    found: dict[str, Conversation] = {}
+    found: dict[str, ValidationSession] = {}
     complete = asyncio.Event()
 
     async def welcome(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -57,13 +57,13 @@ async def wait_for_machines(
             return
         while name in found or name == own_name:
             name += "'"  # two machines with one host name are one of the faults that a validation finds
-        found[name] = Conversation(reader, writer)
+        found[name] = ValidationSession(reader, writer)
         if len(found) == count:
             complete.set()
 
     certificate, context = _own_certificate()
     try:
-        server = await asyncio.start_server(welcome, port=port, ssl=context, limit=LINE_LIMIT_BYTES)
+        server = await asyncio.start_server(welcome, port=port, ssl=context, limit=MAX_LINE_BYTES)
     except OSError as problem:
         raise Refused([error("validation_cannot_wait", port=port, problem=problem.strerror)]) from problem
     show(encode_token(JoinToken(endpoints, hashlib.sha256(certificate).digest(), secret, 0)))
@@ -71,8 +71,8 @@ async def wait_for_machines(
         await complete.wait()
     finally:
         server.close()  # the connections stay open
-    for conversation in found.values():
-        await conversation.begin()
+    for session in found.values():
+        await session.begin()
     return found
 
 
@@ -98,7 +98,7 @@ async def connect(token: JoinToken) -> tuple[asyncio.StreamReader, asyncio.Strea
     for host, port in token.endpoints:
         try:
             async with asyncio.timeout(CONNECT_TIMEOUT_S):
-                reader, writer = await asyncio.open_connection(host, port, ssl=context, limit=LINE_LIMIT_BYTES)
+                reader, writer = await asyncio.open_connection(host, port, ssl=context, limit=MAX_LINE_BYTES)
         except (OSError, TimeoutError) as problem:
             why.append(f"{host}: {os.strerror(problem.errno) if problem.errno else 'no response'}")
             continue

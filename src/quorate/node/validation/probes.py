@@ -32,7 +32,7 @@ INTERVAL_S: Final = 0.01
 REPLY_TIMEOUT_S: Final = 1.0
 """How long to wait for replies after the last packet."""
 CONNECT_TIMEOUT_S: Final = 2.0
-LARGEST_BYTES: Final = 9000
+MAX_PACKET_BYTES: Final = 9000
 """The maximum packet size that is tested."""
 _IP_MTU_DISCOVER: Final = 10
 _IPV6_MTU_DISCOVER: Final = 23
@@ -43,7 +43,7 @@ _HEADERS_BYTES: Final = {socket.AF_INET: 28, socket.AF_INET6: 48}
 """The size of the headers of IP and UDP together."""
 
 
-class Listener:
+class ProbeListener:
     """Listens on a node's ports, and counts and echoes the probe packets that arrive."""
 
     def __init__(self, plan: ProbePlan) -> None:
@@ -136,7 +136,7 @@ async def _probe(plan: ProbePlan, receiver: int, network: str, own: str, mtu_of:
     """Send packets to one machine over one network, and connect to its ports."""
     target = plan.machines[receiver]
     address, permit = target.addresses[network], bytes.fromhex(target.permit)
-    size = min(mtu_of.get(own, 0), LARGEST_BYTES)
+    size = min(mtu_of.get(own, 0), MAX_PACKET_BYTES)
     secret, number = bytes.fromhex(plan.secret), _networks(plan).index(network)
     trips_us, blocked = await asyncio.gather(
         _send_datagrams(

@@ -35,12 +35,12 @@ def open_for_reading(disk: str) -> Disk:
     return open_disk(disk, timeout_s=COMMAND_TIMEOUT_S)
 
 
-def uses_of(paths: Iterable[str]) -> dict[str, str]:
+def disk_uses(paths: Iterable[str]) -> dict[str, str]:
     """Return why each disk among these paths is in use, or "". Directories are omitted."""
-    return {path: use_of(path) for path in paths if Path(path).is_block_device()}
+    return {path: disk_use(path) for path in paths if Path(path).is_block_device()}
 
 
-def use_of(disk: str, open_disk: Callable[[str], Disk] = open_unused) -> str:
+def disk_use(disk: str, open_disk: Callable[[str], Disk] = open_unused) -> str:
     """Return why this disk cannot be reserved for a test, or "" if it is unused."""
     try:
         with contextlib.closing(open_disk(disk)) as opened:
@@ -55,12 +55,12 @@ def use_of(disk: str, open_disk: Callable[[str], Disk] = open_unused) -> str:
     return f"machines have registered these keys: {', '.join(f'{key:#x}' for key in keys)}" if keys else ""
 
 
-def keys_of(paths: Iterable[str]) -> dict[str, str]:
-    """Return the reservation key of each disk among these paths, as in `key_of`. Directories get ""."""
-    return {path: key_of(path) if Path(path).is_block_device() else "" for path in paths}
+def reservation_keys(paths: Iterable[str]) -> dict[str, str]:
+    """Return the reservation key of each disk among these paths, as in `reservation_key`. Directories get ""."""
+    return {path: reservation_key(path) if Path(path).is_block_device() else "" for path in paths}
 
 
-def key_of(disk: str, open_disk: Callable[[str], Disk] = open_for_reading) -> str:
+def reservation_key(disk: str, open_disk: Callable[[str], Disk] = open_for_reading) -> str:
     """Return the key that holds a disk's reservation, without its renewal counter, or "" if there is none."""
     try:
         with contextlib.closing(open_disk(disk)) as opened:
@@ -70,7 +70,7 @@ def key_of(disk: str, open_disk: Callable[[str], Disk] = open_for_reading) -> st
     return f"{key:x}" if key else ""
 
 
-class SharedDisks:
+class ReservationTest:
     """Reserves unused disks, or tries to reserve them while another machine holds the reservation."""
 
     def __init__(

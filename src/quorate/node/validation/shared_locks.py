@@ -15,15 +15,15 @@ from typing import Final
 from quorate.adapters.quorum_storage.directory import try_lock
 from quorate.schema.validation import LockTrial
 
-NAME: Final = ".quorate-validation-"
+FILE_PREFIX: Final = ".quorate-validation-"
 
 
-class SharedLocks:
+class LockTest:
     """Holds or tries to take the lock in each shared directory. Other paths, such as disks, are skipped."""
 
     def __init__(self, storage: Iterable[str], secret: str) -> None:
         """All machines of one validation have the same `secret`, and so use the same file."""
-        self._files = {path: Path(path) / f"{NAME}{secret[:8]}" for path in storage}
+        self._files = {path: Path(path) / f"{FILE_PREFIX}{secret[:8]}" for path in storage}
         self._held: list[int] = []
 
     def hold(self) -> None:

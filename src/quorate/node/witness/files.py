@@ -46,7 +46,7 @@ class WitnessDirectory(LocalValue):
         """The file with the etcd member's newest log position. It is outside the member's data directory."""
         return self.path / "seen-log.json"
 
-    def record(self) -> WitnessRecord:
+    def read_record(self) -> WitnessRecord:
         """Read the cluster's record. Raises Refused if it is corrupt."""
         try:
             return decode(self.record_path.read_bytes(), WitnessRecord, str(self.record_path))
@@ -56,27 +56,27 @@ class WitnessDirectory(LocalValue):
                 [error("witness_record_damaged", where=where, cluster_id=cluster, problem=problem)]
             ) from problem
 
-    def write_record(self, record: WitnessRecord) -> None:
+    def write_record(self, read_record: WitnessRecord) -> None:
         """Write the record of the cluster. Raises OSError."""
-        write_file(self.record_path, encode(record))
+        write_file(self.record_path, encode(read_record))
 
     def write_keys(self, response: WitnessKeys) -> None:
         """Write this witness host's new certificate, and the CAs that it trusts. Raises OSError."""
         write_file(self.pki / "node-ca.pem", response.authorities.encode(), mode=0o644)
         write_file(self.pki / "node.pem", response.certificate.encode(), mode=0o644)
 
-    def certificate_expires(self) -> bool:
+    def needs_renewal(self) -> bool:
         """Return True if the certificate of this witness host must be renewed soon, or cannot be read."""
         try:
             return bool(renewal_reason(self.pki / "node.pem", (), datetime.now(UTC)))
         except (OSError, ValueError):
             return True
 
-    def data(self, member: int) -> Path:
+    def data_dir(self, member: int) -> Path:
         """Return the data directory of the etcd member with this ID."""
         return self.path / "members" / f"{member:x}"
 
-    def kept(self) -> int:
+    def stored_member(self) -> int:
         """Return the ID of the etcd member whose data is in this directory, or 0 if there is none."""
         found = sorted(path.name for path in (self.path / "members").glob("*") if path.suffix != ARCHIVED_SUFFIX)
         return int(found[0], 16) if found else 0
@@ -85,13 +85,13 @@ class WitnessDirectory(LocalValue):
         """Return the IDs of all etcd members that this witness host has ever created for the cluster."""
         return frozenset(int(path.name, 16) for path in (self.path / "made").glob("*") if path.suffix != ".new")
 
-    def note_created(self, member: int) -> None:
+    def mark_created(self, member: int) -> None:
         """Record that the etcd member with this ID is about to be created. Raises OSError."""
         write_file(self.path / "made" / f"{member:x}", b"")
 
     def archive_data(self, member: int) -> None:
         """Rename the data directory of a removed etcd member, so that it is never used again."""
-        directory = self.data(member)
+        directory = self.data_dir(member)
         if directory.exists():
             directory.rename(directory.with_name(directory.name + ARCHIVED_SUFFIX))
 
@@ -111,7 +111,7 @@ def witness_records(file_paths: FilePaths) -> dict[WitnessDirectory, WitnessReco
     found: dict[WitnessDirectory, WitnessRecord] = {}
     for directory in witness_directories(file_paths):
         with contextlib.suppress(Refused):
-            found[directory] = directory.record()
+            found[directory] = directory.read_record()
     return found
 
 

@@ -29,7 +29,7 @@ from quorate.node.witness.files import WitnessDirectory
 REQUEST_TIMEOUT_S: Final = 2.0
 """The timeout for one node's response."""
 REPORT_INTERVAL_S: Final = 4.0
-WRITE_S: Final = 1.0
+WRITE_DELAY_S: Final = 1.0
 """The delay before a log position is reported. etcd counts an entry shortly before writing it to disk."""
 
 
@@ -66,20 +66,20 @@ class WitnessMemberAge:
                     status = await own.status(endpoint)
                 except EtcdError:
                     continue  # no member runs now
-                await asyncio.sleep(WRITE_S)
+                await asyncio.sleep(WRITE_DELAY_S)
                 log = MemberLog(f"{status.header.member_id:x}", status.raftIndex)
-                if not await self.report(log, nodes(), led=bool(status.leader)):
+                if not await self.report(log, nodes(), has_leader=bool(status.leader)):
                     stop()
 
-    async def report(self, log: MemberLog, nodes: tuple[WitnessedNode, ...], *, led: bool) -> bool:
+    async def report(self, log: MemberLog, nodes: tuple[WitnessedNode, ...], *, has_leader: bool) -> bool:
         """Report the running member's log position to all nodes. Return False if the member must not run.
 
-        A virtual machine can be rolled back while the member runs. Once the member has a leader (`led`), it is too late
+        A virtual machine can be rolled back while the member runs. Once the member has a leader (`has_leader`), it is too late
         to stop it.
         """
         await self._seen.newest(log, note=True)
         heard = await self._query_all(log, nodes, in_use=True)
-        return reason_to_stop(log, heard, len(nodes) + 1, led=led) is None
+        return reason_to_stop(log, heard, len(nodes) + 1, led=has_leader) is None
 
     async def _query_all(self, log: MemberLog, nodes: tuple[WitnessedNode, ...], *, in_use: bool) -> list[Heard]:
         """Send the log position to all nodes. Return what the responding ones have seen, as if from heartbeats."""

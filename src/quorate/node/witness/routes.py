@@ -32,7 +32,7 @@ class WitnessRoutes:
         if self._routes is not None:
             self._routes.close()
 
-    async def keep(self, nodes: Iterable[WitnessedNode]) -> None:
+    async def maintain(self, nodes: Iterable[WitnessedNode]) -> None:
         """Probe every node that needs a route, and reroute those that do not respond."""
         routed = [node for node in nodes if node.fabric_address not in node.addresses.values()]
         results = await asyncio.gather(*(self._responds(node) for node in routed))
@@ -41,18 +41,18 @@ class WitnessRoutes:
                 self._use_next_address(node)
 
     def _use_next_address(self, node: WitnessedNode) -> None:
-        ways = list(node.addresses.values())
-        for _ in ways:
+        gateways = list(node.addresses.values())
+        for _ in gateways:
             number = self._tried.get(node.node, -1) + 1
             self._tried[node.node] = number
-            way = f"route to {node.name} by {ways[number % len(ways)]}"
+            label = f"route to {node.name} by {gateways[number % len(gateways)]}"
             try:
                 self._routes = self._routes or Routes()
-                self._routes.set_route(node.fabric_address, ways[number % len(ways)], self._own)
+                self._routes.set_route(node.fabric_address, gateways[number % len(gateways)], self._own)
             except OSError as problem:
-                self._problem_log.report(way, problem)
+                self._problem_log.report(label, problem)
                 continue
-            self._problem_log.clear(way)
+            self._problem_log.clear(label)
             return
 
     async def _responds(self, node: WitnessedNode) -> bool:

@@ -84,7 +84,7 @@ async def _nodes_that_list_member(directory: WitnessDirectory) -> dict[str, bool
     The member itself is queried too, under the name "". A single node may have a stale member list, but a majority of
     the nodes knows every vote that was granted.
     """
-    record = directory.record()
+    record = directory.read_record()
     own = f"https://{record.address}:{record.peer_port}"
     urls = {node.name: f"https://{node.fabric_address}:{node.peer_port}" for node in record.nodes} | {"": own}
     found: dict[str, bool] = {}
@@ -97,7 +97,7 @@ async def _nodes_that_list_member(directory: WitnessDirectory) -> dict[str, bool
 
 async def _state(directory: WitnessDirectory) -> WitnessedState:
     try:
-        record, kept = directory.record(), directory.kept()
+        record, kept = directory.read_record(), directory.stored_member()
         peers = PeerClient(tls_context(directory.pki))
     except (Refused, OSError, ValueError) as problem:
         known = directory.path.name

@@ -63,7 +63,7 @@ from quorate.node.context import key_prefix
 from quorate.node.etcd.member import etcd_binary
 from quorate.node.etcd.release_check import check_etcd, version_of
 from quorate.node.hardening import lock_for_process, log
-from quorate.node.log_size import keep_logs_short
+from quorate.node.log_size import limit_log_sizes
 from quorate.node.store_client import tls_context
 from quorate.node.witness.files import WitnessDirectory, witness_directories, witness_root
 from quorate.node.witness.member_age import WitnessMemberAge
@@ -77,7 +77,7 @@ CHECK_INTERVAL_S: Final = 1.0
 """Seconds between checks whether a node lists a member for this witness host.
 
 After a member has exited, the status server runs for the same time."""
-NODES_S: Final = 10.0
+REFRESH_INTERVAL_S: Final = 10.0
 """Seconds between refreshes of the nodes' addresses."""
 STOP_TIMEOUT_S: Final = 5.0
 """Seconds between SIGTERM and SIGKILL for a member."""
@@ -91,7 +91,7 @@ class WitnessedCluster:
 
     def __init__(self, directory: WitnessDirectory, etcd: str) -> None:
         self._directory = directory
-        self._record = directory.record()
+        self._record = directory.read_record()
         self._etcd = etcd
         pki = directory.pki
         self._tls = MemberTls(pki / "node.pem", pki / "node.key", pki / "node-ca.pem")
@@ -113,7 +113,7 @@ class WitnessedCluster:
         routes = WitnessRoutes(self._record.address, peers)
         others: dict[str, Callable[[], Awaitable[None]]] = {
             "witness routes": lambda: self._maintain_routes(routes),
-            "witness logs": lambda: keep_logs_short(self._directory.path),
+            "witness logs": lambda: limit_log_sizes(self._directory.path),
             "witness log position": lambda: self._age.report_regularly(
                 self._own_endpoint, lambda: self._record.nodes, self._restart.set
             ),
@@ -139,7 +139,7 @@ class WitnessedCluster:
                     await self._serve_until_change(peers, "lacks data", listed, decision)
             case CreateMember(id=member, previous=previous):
                 await in_thread(self._directory.archive_data, previous)
-                await in_thread(self._directory.note_created, member)
+                await in_thread(self._directory.mark_created, member)
                 initial = next(m for m in listed if (own := self._own_member(m)) is not None and own.id == member)
                 await self._run_member(peers, member, initial)
             case NoMember():
@@ -155,7 +155,7 @@ class WitnessedCluster:
     async def _decide(self, peers: PeerClient) -> tuple[list[tuple[Member, ...]], WitnessHostDecision]:
         listed = await self._listed(peers)
         return listed, witness_decision(
-            self._own_members(listed), self._directory.kept(), self._directory.created_members()
+            self._own_members(listed), self._directory.stored_member(), self._directory.created_members()
         )
 
     async def _serve_until_change(
@@ -206,7 +206,7 @@ class WitnessedCluster:
         This waits for the nodes' responses, which is harmless as long as no node needs the member.
         """
         try:
-            own = await in_thread(read_wal_end, self._directory.data(member))
+            own = await in_thread(read_wal_end, self._directory.data_dir(member))
         except UnreadableWal as problem:
             self._log_once(f"the age of the data on this disk is not known: {problem}")
             return True
@@ -215,7 +215,7 @@ class WitnessedCluster:
                 f"etcd member {member:x} has a directory without a WAL; this witness host needs a new member"
             )
             return False
-        if await in_thread(has_mismatched_wal, self._directory.data(member), f"{member:x}"):
+        if await in_thread(has_mismatched_wal, self._directory.data_dir(member), f"{member:x}"):
             self._log_once(f"the data of member {member:x} do not fit its WAL; this witness host needs a new member")
             return False
         loop = asyncio.get_running_loop()
@@ -248,7 +248,7 @@ class WitnessedCluster:
         # Nodes connect from changing addresses. So etcd checks that the cluster's CA signed a node's certificate, but
         # does not match the certificate's addresses against the source address.
         settings = replace(self._settings(member, listed), peers_from_anywhere=True)
-        self._directory.data(member).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        self._directory.data_dir(member).parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         with self._directory.log.open("ab") as output:
             process = await start_owned(command(settings, binary, version), etcd_environment(), output=output)
         try:
@@ -267,7 +267,7 @@ class WitnessedCluster:
         names = tuple((m.name or MEMBER_NAME, m.peerURLs[0].removeprefix("https://")) for m in listed if m.peerURLs)
         return MemberSettings(
             name=MEMBER_NAME,
-            data_dir=self._directory.data(member),
+            data_dir=self._directory.data_dir(member),
             client=self._own_endpoint.removeprefix("https://"),
             peer=address,
             initial_cluster=names or ((MEMBER_NAME, address),),
@@ -287,10 +287,10 @@ class WitnessedCluster:
         head = f"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n"
         response = head.encode() + b"Connection: close\r\n\r\n" + body
 
-        unidentified, answering = UnauthenticatedConnections(self._node_addresses), set[asyncio.StreamWriter]()
+        unidentified, serving = UnauthenticatedConnections(self._node_addresses), set[asyncio.StreamWriter]()
 
         async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            answering.add(writer)
+            serving.add(writer)
             unidentified.untrack(writer.get_extra_info("socket").fileno())
             if writer.get_extra_info("peername")[0] != self._record.address:  # not `quorate witness list`
                 self._needed_at = self._needed_at or asyncio.get_running_loop().time()
@@ -302,7 +302,7 @@ class WitnessedCluster:
                     writer.close()
                     await writer.wait_closed()
             abort(writer)
-            answering.discard(writer)
+            serving.discard(writer)
 
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=str(self._tls.authority))
         context.verify_mode = ssl.CERT_REQUIRED
@@ -318,7 +318,7 @@ class WitnessedCluster:
         finally:
             if server is not None:
                 await stop_listening(server)
-                for writer in answering:
+                for writer in serving:
                     abort(writer)  # the server forgets its open connections when it closes
                 await unidentified.close_all()
 
@@ -330,15 +330,15 @@ class WitnessedCluster:
     async def _maintain_routes(self, routes: WitnessRoutes) -> None:
         """Keep the routes to the nodes working, and read the nodes' addresses and new keys regularly."""
         loop = asyncio.get_running_loop()
-        learn_at, renew_at = loop.time() + CHECK_INTERVAL_S, loop.time()
+        refresh_at, renew_at = loop.time() + CHECK_INTERVAL_S, loop.time()
         async with EtcdClient([self._own_endpoint], tls=tls_context(self._directory.pki)) as own:
             while True:
-                await routes.keep(self._record.nodes)
-                if loop.time() >= learn_at:
-                    learn_at = loop.time() + NODES_S
-                    await self._learn(own)
+                await routes.maintain(self._record.nodes)
+                if loop.time() >= refresh_at:
+                    refresh_at = loop.time() + REFRESH_INTERVAL_S
+                    await self._refresh_record(own)
                 if loop.time() >= renew_at:
-                    renew_at = loop.time() + (CHECK_INTERVAL_S if await self._renew_keys() else NODES_S)
+                    renew_at = loop.time() + (CHECK_INTERVAL_S if await self._renew_keys() else REFRESH_INTERVAL_S)
                 await asyncio.sleep(CHECK_INTERVAL_S)
 
     async def _renew_keys(self) -> bool:
@@ -346,7 +346,7 @@ class WitnessedCluster:
         response = await in_thread(fetch_keys, self._directory, self._record)
         if response is None:
             return False
-        if response.key_progress != self._record.key_progress or self._directory.certificate_expires():
+        if response.key_progress != self._record.key_progress or self._directory.needs_renewal():
             self._record = replace(self._record, key_progress=response.key_progress)
             try:
                 await in_thread(self._directory.write_keys, response)
@@ -357,7 +357,7 @@ class WitnessedCluster:
             self._restart.set()
         return response.under_way
 
-    async def _learn(self, own: EtcdClient) -> None:
+    async def _refresh_record(self, own: EtcdClient) -> None:
         """Save the nodes' addresses, and the profile and versions for the member's next start."""
         prefix = key_prefix(self._record.cluster_id)
         of_nodes, of_cluster = prefix + keys.SPEC_NODE, (prefix + keys.SPEC_CLUSTER).encode()

@@ -191,8 +191,8 @@ class IgnoresRequiredProof(DaemonDecisions):
     """Broken rule: a group starts on another node without the proof that it requires."""
 
     @override
-    def read_all(self, position: Position, items: Iterable[KeyValue], sent_at: float | None = None) -> None:
-        super().read_all(position, [_without_proof(item) for item in items], sent_at)
+    def on_full_read(self, position: Position, items: Iterable[KeyValue], sent_at: float | None = None) -> None:
+        super().on_full_read(position, [_without_proof(item) for item in items], sent_at)
 
 
 def _without_proof(item: KeyValue) -> KeyValue:
@@ -205,8 +205,8 @@ class ReportsHalfTimeout(DaemonDecisions):
     """Broken rule: a node reports only half of its watchdog's time-out."""
 
     @override
-    def report(self, report: Report) -> None:
-        super().report(dataclasses.replace(report, watchdog_s=report.watchdog_s / 2))
+    def on_report(self, on_report: Report) -> None:
+        super().on_report(dataclasses.replace(on_report, watchdog_s=on_report.watchdog_s / 2))
 
 
 class ForgetsStoppingCopies(DaemonDecisions):
@@ -229,10 +229,10 @@ class IgnoresFailedStop(DaemonDecisions):
     """Broken rule: a resource that does not stop counts as stopped."""
 
     @override
-    def host_state(
+    def on_resource_state(
         self, group: str, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS
     ) -> None:
-        super().host_state(group, resource, "offline" if state == "unable_to_stop" else state, detail, flags)
+        super().on_resource_state(group, resource, "offline" if state == "unable_to_stop" else state, detail, flags)
 
 
 # -------------------------------------------------------------------- the node's member of the database

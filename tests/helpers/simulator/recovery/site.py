@@ -106,9 +106,9 @@ class Site(SimCluster):
             self.wait(SHUTDOWN_STEP_S, lambda: not node.host.running_groups())
             loop.leave()
             node.service.step()
-            self.wait(SHUTDOWN_STEP_S, lambda: loop.left)
+            self.wait(SHUTDOWN_STEP_S, lambda: loop.has_left)
         node.power_off()
-        return loop is not None and loop.left
+        return loop is not None and loop.has_left
 
     def evict(self, number: int) -> None:
         """Evict a node without a vote as `node.tasks.evictions` does, unless the command is refused."""

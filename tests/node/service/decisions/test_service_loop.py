@@ -61,8 +61,8 @@ def owner_of_a_group(wall_s: Callable[[], float] = lambda: 0.0) -> DaemonDecisio
         f"{keys.ASSIGNMENT}g": Assignment(group="g", owner=2, incarnation="2.a", number=4),
     }
     changes = [WatchEvent(key, encode(value), 10 + n) for n, (key, value) in enumerate(written.items())]
-    loop.watched(Position(1, 30), changes)
-    loop.report(replace(REPORT, order=Order(serial=1, incarnation="2.a", up=True)))
+    loop.on_watch(Position(1, 30), changes)
+    loop.on_report(replace(REPORT, order=Order(serial=1, incarnation="2.a", up=True)))
     return loop
 
 
@@ -79,11 +79,11 @@ def statuses_in(outputs: Iterable[Output]) -> list[CommitRequest]:
 def statuses(loop: DaemonDecisions) -> CommitRequest:
     """Return the request to write facts, which the loop makes after a passing state has lasted long enough."""
     loop.step(1.0)
-    assert not statuses_in(loop.take())
+    assert not statuses_in(loop.take_outputs())
     assert loop.deadline is not None
     assert loop.deadline <= 1.0 + TRANSIENT_STATUS_DELAY_S
     loop.step(1.0 + TRANSIENT_STATUS_DELAY_S)
-    (request,) = statuses_in(loop.take())
+    (request,) = statuses_in(loop.take_outputs())
     return request
 
 
@@ -94,7 +94,7 @@ def test_group_state_is_written_only_if_incarnation_and_old_state_are_the_same()
     assert Unchanged(keys.member(2), 14) in first.guards
     assert Absent(key) in first.guards
     loop = owner_of_a_group()
-    loop.watched(Position(1, 31), [WatchEvent(key, encode(GroupStatus(group="g", incarnation="2.z", number=1)), 31)])
+    loop.on_watch(Position(1, 31), [WatchEvent(key, encode(GroupStatus(group="g", incarnation="2.z", number=1)), 31)])
     assert Unchanged(key, 31) in statuses(loop).guards
 
 
@@ -102,13 +102,13 @@ def test_final_resource_state_is_written_at_once_and_a_passing_one_later() -> No
     """Facts are written one after the other. A passing state would delay the final state for which others wait."""
     loop = owner_of_a_group()
     loop.step(1.0)
-    loop.take()
-    loop.host_state("g", "r", "starting", "")
+    loop.take_outputs()
+    loop.on_resource_state("g", "r", "starting", "")
     loop.step(1.01)
-    assert not statuses_in(loop.take())
-    loop.host_state("g", "r", "online", "")
+    assert not statuses_in(loop.take_outputs())
+    loop.on_resource_state("g", "r", "online", "")
     loop.step(1.02)
-    assert statuses_in(loop.take())
+    assert statuses_in(loop.take_outputs())
 
 
 def test_state_of_a_new_owner_contains_measured_times_and_needs_no_further_write() -> None:
@@ -119,30 +119,30 @@ def test_state_of_a_new_owner_contains_measured_times_and_needs_no_further_write
         number=3,
         resources={"r": ResourceStatus(state="offline", start_ms=900, stop_ms=300)},
     )
-    loop.watched(Position(1, 31), [WatchEvent(keys.status_group(1, "g"), encode(previous), 31)])
+    loop.on_watch(Position(1, 31), [WatchEvent(keys.status_group(1, "g"), encode(previous), 31)])
     loop.step(1.0)
-    loop.take()
-    loop.host_state("g", "r", "online", "")
+    loop.take_outputs()
+    loop.on_resource_state("g", "r", "online", "")
     loop.step(1.05)
-    (sent,) = [output for output in loop.take() if isinstance(output, StoreRequest)]
+    (sent,) = [output for output in loop.take_outputs() if isinstance(output, StoreRequest)]
     (write,) = sent.request.writes if isinstance(sent.request, CommitRequest) else ()
     assert isinstance(write, Put)
     written = decode(write.value, GroupStatus, write.key)
     assert (written.resources["r"].start_ms, written.resources["r"].stop_ms) == (50, 300)
-    loop.watched(Position(1, 32), [WatchEvent(write.key, write.value, 32)])
-    loop.outcome(sent.id, Responded(1.05, CommitResult(Position(1, 32), succeeded=True)), 1.1)
+    loop.on_watch(Position(1, 32), [WatchEvent(write.key, write.value, 32)])
+    loop.on_outcome(sent.id, Responded(1.05, CommitResult(Position(1, 32), succeeded=True)), 1.1)
     loop.step(2.0)
-    assert not statuses_in(loop.take())
+    assert not statuses_in(loop.take_outputs())
 
 
 def test_group_state_names_the_revision_of_the_intent_that_the_owner_followed() -> None:
     """A client that waits for its request must not take an older state for the result."""
     loop = owner_of_a_group()
-    loop.watched(
+    loop.on_watch(
         Position(1, 31), [WatchEvent(f"{keys.INTENT_GROUP}g", encode(GroupIntent(persistent_state=False)), 31)]
     )
     loop.step(1.0)
-    asked = [output.request for output in loop.take() if isinstance(output, StoreRequest)]
+    asked = [output.request for output in loop.take_outputs() if isinstance(output, StoreRequest)]
     (write,) = [write for request in asked if isinstance(request, CommitRequest) for write in request.writes]
     assert isinstance(write, Put)
     assert decode(write.value, GroupStatus, write.key).intent == 31
@@ -152,12 +152,12 @@ def test_group_state_names_the_revision_of_the_intent_that_the_owner_followed() 
 def test_group_that_must_move_to_another_node_is_not_started_here_first() -> None:
     loop = owner_of_a_group()
     key, intent = f"{keys.INTENT_GROUP}g", GroupIntent(persistent_state=True, move=Move(id="m", to=1))
-    loop.watched(Position(1, 31), [WatchEvent(key, encode(intent), 31)])
+    loop.on_watch(Position(1, 31), [WatchEvent(key, encode(intent), 31)])
     loop.step(1.0)
-    assert not [output for output in loop.take() if isinstance(output, HostCommand)]
-    loop.watched(Position(1, 32), [WatchEvent(key, encode(GroupIntent(persistent_state=True)), 32)])
+    assert not [output for output in loop.take_outputs() if isinstance(output, HostCommand)]
+    loop.on_watch(Position(1, 32), [WatchEvent(key, encode(GroupIntent(persistent_state=True)), 32)])
     loop.step(1.0)
-    assert [output for output in loop.take() if isinstance(output, HostCommand)], "the move was refused"
+    assert [output for output in loop.take_outputs() if isinstance(output, HostCommand)], "the move was refused"
 
 
 @pytest.mark.conformance("SP-06")
@@ -166,22 +166,22 @@ def test_host_is_told_when_maintenance_of_its_resource_begins_and_ends() -> None
     loop = owner_of_a_group(lambda: wall[0])
 
     def told() -> list[bool | None]:
-        found = [output.command for output in loop.take() if isinstance(output, HostCommand)]
+        found = [output.command for output in loop.take_outputs() if isinstance(output, HostCommand)]
         return [command.maintained for command in found if isinstance(command, UpdateSpec)]
 
     def set_intent(number: int, revision: int) -> None:
         held = ResourceMaintenance(author="ann", number=number, until_s=130.0)
         intent = GroupIntent(persistent_state=True, resource_maintenance={"r": held})
-        loop.watched(Position(1, revision), [WatchEvent(f"{keys.INTENT_GROUP}g", encode(intent), revision)])
+        loop.on_watch(Position(1, revision), [WatchEvent(f"{keys.INTENT_GROUP}g", encode(intent), revision)])
 
-    loop.host_state("g", "r", "online", "")
+    loop.on_resource_state("g", "r", "online", "")
     set_intent(3, 31)
     loop.step(1.0)
     assert told() == [], "it was for a former assignment"
     set_intent(4, 32)
     loop.step(1.0)
     assert told() == [True]
-    loop.host_state("g", "r", "online", "", ResourceFlags(maintained=True))
+    loop.on_resource_state("g", "r", "online", "", ResourceFlags(maintained=True))
     wall[0] = 129.9
     loop.step(2.0)
     assert told() == []
@@ -195,17 +195,17 @@ def test_host_is_told_when_maintenance_of_its_resource_begins_and_ends() -> None
 def test_group_is_not_started_without_a_valid_lease() -> None:
     loop = owner_of_a_group()
     loop.step(10.0)
-    assert not [output for output in loop.take() if isinstance(output, HostCommand)]
+    assert not [output for output in loop.take_outputs() if isinstance(output, HostCommand)]
 
 
 def test_group_is_started_when_the_lease_is_valid_again() -> None:
     """Simulation seed 142 of 22 November."""
     loop = owner_of_a_group()
     loop.step(10.0)
-    loop.take()
-    loop.report(replace(REPORT, now=10.1, lease_until=11.0, order=Order(serial=1, incarnation="2.a", up=True)))
+    loop.take_outputs()
+    loop.on_report(replace(REPORT, now=10.1, lease_until=11.0, order=Order(serial=1, incarnation="2.a", up=True)))
     loop.step(10.1)
-    assert [output.group for output in loop.take() if isinstance(output, HostCommand)] == ["g"]
+    assert [output.group for output in loop.take_outputs() if isinstance(output, HostCommand)] == ["g"]
 
 
 def test_replica_is_opened_when_the_lease_begins_after_the_last_change() -> None:
@@ -213,19 +213,19 @@ def test_replica_is_opened_when_the_lease_begins_after_the_last_change() -> None
     loop = owner_of_a_group()
     spec = ResourceSpec(id="r", name="r", type="t", group="g", is_replicated=True)
     elsewhere = Assignment(group="g", owner=1, incarnation="1.a", number=5)
-    loop.watched(
+    loop.on_watch(
         Position(1, 32),
         [
             WatchEvent(f"{keys.SPEC_RESOURCE}r", encode(spec), 31),
             WatchEvent(f"{keys.ASSIGNMENT}g", encode(elsewhere), 32),
         ],
     )
-    loop.report(replace(REPORT, lease_until=0.0))
+    loop.on_report(replace(REPORT, lease_until=0.0))
     loop.step(1.0)
-    assert not [output for output in loop.take() if isinstance(output, ReplicaOrder)]
-    loop.report(REPORT)
+    assert not [output for output in loop.take_outputs() if isinstance(output, ReplicaOrder)]
+    loop.on_report(REPORT)
     loop.step(1.1)
-    assert ReplicaOrder(spec, Open()) in loop.take()
+    assert ReplicaOrder(spec, Open()) in loop.take_outputs()
 
 
 def test_restarted_service_keeps_the_last_order_until_it_has_read_the_database() -> None:
@@ -238,9 +238,9 @@ def test_restarted_service_keeps_the_last_order_until_it_has_read_the_database()
     loop = new_service()
     sentinel = Lease(2, FAST, now=0.0)
     sentinel.apply_order(previous, 0.0)
-    loop.report(replace(REPORT, serial=7, lease_until=1.5, acting=True, order=previous))
+    loop.on_report(replace(REPORT, serial=7, lease_until=1.5, acting=True, order=previous))
     loop.step(1.0)
-    for output in loop.take():
+    for output in loop.take_outputs():
         assert isinstance(output, Order), "nothing can be asked of a store that was never read"
         sentinel.apply_order(output, 1.0)
     assert sentinel.order == previous
@@ -252,19 +252,23 @@ def test_restarted_service_keeps_the_last_order_until_it_has_read_the_database()
 def test_service_continues_the_incarnation_if_two_reports_precede_its_first_step() -> None:
     """Only the first report has the order of the former service. A busy service reads the next one together with it."""
     loop = owner_of_a_group()
-    loop.report(replace(REPORT, order=None, lease_until=0.0))
+    loop.on_report(replace(REPORT, order=None, lease_until=0.0))
     loop.step(1.0)
-    assert purposes.RenewLease() in {one.request.purpose for one in loop.take() if isinstance(one, StoreRequest)}
+    assert purposes.RenewLease() in {
+        one.request.purpose for one in loop.take_outputs() if isinstance(one, StoreRequest)
+    }
 
 
 def own_stop_taken_back(order: Order) -> bool:
     """Return True if a service that starts with this order removes *stopping* from the intent of its node."""
     loop = new_service()
-    loop.report(replace(REPORT, incarnation=order.incarnation, order=order))
-    loop.watched(Position(1, 30), [WatchEvent(f"{keys.INTENT_NODE}2", encode(NodeIntent(stopping=True)), 12)])
+    loop.on_report(replace(REPORT, incarnation=order.incarnation, order=order))
+    loop.on_watch(Position(1, 30), [WatchEvent(f"{keys.INTENT_NODE}2", encode(NodeIntent(stopping=True)), 12)])
     loop.clear_stopping()
     assert loop.being_stopped == bool(order.incarnation)
-    return any(isinstance(o, StoreRequest) and o.request.purpose == purposes.ClearStopping() for o in loop.take())
+    return any(
+        isinstance(o, StoreRequest) and o.request.purpose == purposes.ClearStopping() for o in loop.take_outputs()
+    )
 
 
 def test_node_that_starts_removes_its_old_stopping_state() -> None:
@@ -280,33 +284,33 @@ def test_first_full_read_renews_the_lease_if_the_node_is_up_in_this_incarnation(
     """If the node is alone, its new service has no time for a second read before the lease ends."""
     loop = new_service()
     order = Order(serial=4, incarnation="2.a", up=True, epoch=3, coordinator=2)
-    loop.report(replace(REPORT, serial=4, lease_until=1.1, acting=True, order=order))
+    loop.on_report(replace(REPORT, serial=4, lease_until=1.1, acting=True, order=order))
     written = {
         keys.COORDINATOR: CoordinatorRecord(node=2, epoch=3),
         keys.member(2): MemberRecord(node=2, state="up", incarnation=life),
     }
     items = [KeyValue(key, encode(value), 10 + n, 10 + n) for n, (key, value) in enumerate(written.items())]
-    loop.read_all(Position(1, 30), items, sent_at=0.9)
+    loop.on_full_read(Position(1, 30), items, sent_at=0.9)
     loop.step(1.0)
-    renewals = [output for output in loop.take() if isinstance(output, Renewal)]
+    renewals = [output for output in loop.take_outputs() if isinstance(output, Renewal)]
     assert renewals == ([Renewal("2.a", 3, 0.9)] if life == "2.a" else [])
 
 
 def test_unit_that_is_added_to_a_running_group_starts_only_after_it_has_stopped_elsewhere() -> None:
     def started() -> list[str]:
         loop.step(1.0)
-        commands = [output.command for output in loop.take() if isinstance(output, HostCommand)]
+        commands = [output.command for output in loop.take_outputs() if isinstance(output, HostCommand)]
         return [command.spec.id for command in commands if isinstance(command, BringOnline)]
 
     def report(node: int, state: UnitState, revision: int) -> None:
         status = UnitsStatus(node=node, incarnation=f"{node}.a", units={"nginx.service": state})
-        loop.watched(Position(1, revision), [WatchEvent(keys.status(node, "units"), encode(status), revision)])
+        loop.on_watch(Position(1, revision), [WatchEvent(keys.status(node, "units"), encode(status), revision)])
 
     loop = owner_of_a_group()
     assert started() == ["r"]
-    loop.host_state("g", "r", "online", "")
+    loop.on_resource_state("g", "r", "online", "")
     unit = ResourceSpec(id="u", name="u", type="systemd:nginx", group="g")
-    loop.watched(Position(1, 31), [WatchEvent(f"{keys.SPEC_RESOURCE}u", encode(unit), 31)])
+    loop.on_watch(Position(1, 31), [WatchEvent(f"{keys.SPEC_RESOURCE}u", encode(unit), 31)])
     report(1, "running", 32)
     report(2, "controlled", 33)
     assert started() == []

@@ -129,7 +129,7 @@ def _on_this_machine(session: Session, options: SetupOptions) -> None:
     from quorate.node.config.paths import FilePaths
     from quorate.node.setup.create import create_cluster
     from quorate.node.setup.progress import SetupProgress
-    from quorate.node.validation.facts import own_interfaces
+    from quorate.node.validation.facts import reachable_cidrs
 
     def report(progress: SetupProgress) -> None:
         if session.as_json:
@@ -139,12 +139,12 @@ def _on_this_machine(session: Session, options: SetupOptions) -> None:
 
     def own_addresses(networks: Mapping[str, str]) -> dict[str, str]:
         """Replace each subnet by the address that this machine has in it."""
-        in_subnet = {str(ipaddress.ip_interface(one).network): one for one in reversed(own_interfaces())}
+        in_subnet = {str(ipaddress.ip_interface(one).network): one for one in reversed(reachable_cidrs())}
         return {name: in_subnet.get(given, given) for name, given in networks.items()}
 
     networks, client_networks = own_addresses(options.networks), own_addresses(options.client_networks)
     options = replace(options, networks=networks, client_networks=client_networks)
-    own = [one for one in own_interfaces() if ":" not in one and one not in options.client_networks.values()]
+    own = [one for one in reachable_cidrs() if ":" not in one and one not in options.client_networks.values()]
     if not options.networks and len(own) == 1:  # with more, only the other machines could show which ones are shared
         options = replace(options, networks={"a": own[0]})
     replica, warnings = create_cluster(FilePaths.from_environment(), options, report)

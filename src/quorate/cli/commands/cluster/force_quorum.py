@@ -88,7 +88,7 @@ def start(session: Session, force_quorum: bool, without: tuple[str, ...], confir
         if not session.as_json:
             say(text)
 
-    revision = asyncio.run(force(file_paths, plan, author=author, at=at, say=report))
+    revision = asyncio.run(force(file_paths, plan, author=author, at=at, report=report))
     if session.as_json:
         return session.print_json(
             {"cluster": name, "node": plan.own.name, "without": plan.names, "revision": revision, "data_at": data_at}

@@ -66,12 +66,12 @@ def join(
 
     from quorate.client.joining import enroll_with_retry
     from quorate.node.config.paths import FilePaths
-    from quorate.node.setup.join import SetupOptions, join_cluster
-    from quorate.node.validation.facts import own_interfaces
+    from quorate.node.setup.join import JoinOptions, join_cluster
+    from quorate.node.validation.facts import reachable_cidrs
 
     node_name = node_name or short_host_name()
-    parameters = SetupOptions(
-        addresses=own_interfaces(),
+    parameters = JoinOptions(
+        addresses=reachable_cidrs(),
         token=join_token(token, token_file),
         node_name=node_name,
         networks=parse_pairs("--network", networks),
@@ -144,7 +144,7 @@ def _check_installation(root: Path) -> dict[str, str]:
     from quorate.node.config.integrity import check_files
     from quorate.node.config.paths import FilePaths
     from quorate.node.config.settings import load
-    from quorate.node.etcd.release_check import VERSION_ENVIRONMENT, check_etcd_of_node
+    from quorate.node.etcd.release_check import VERSION_VARIABLE, check_etcd_of_node
 
     file_paths = FilePaths(root)
     settings = load(file_paths.settings)
@@ -161,7 +161,7 @@ def _check_installation(root: Path) -> dict[str, str]:
     problems += () if os.access(PERL, os.X_OK) else (error("perl_missing", where=PERL, file=PERL),)
     if problems:
         raise Refused(problems)
-    return {VERSION_ENVIRONMENT: etcd.version}
+    return {VERSION_VARIABLE: etcd.version}
 
 
 @click.command("renew-certificate")

@@ -22,7 +22,7 @@ from quorate.runtime.own_programs import python_module
 
 if TYPE_CHECKING:
     from quorate.core.validation.measurements import Measurements
-    from quorate.node.validation.conversation import Conversation
+    from quorate.node.validation.conversation import ValidationSession
     from quorate.node.validation.joining import RunningCluster
 
 DEFAULT_PORT: Final = 7404
@@ -207,8 +207,8 @@ async def _wait_for(
     from quorate.node.config.paths import FilePaths
     from quorate.node.config.settings import load
     from quorate.node.validation.asking import measure_machines
-    from quorate.node.validation.conversation import run_command
-    from quorate.node.validation.facts import other_addresses
+    from quorate.node.validation.conversation import open_command_session
+    from quorate.node.validation.facts import reachable_addresses
     from quorate.node.validation.meeting import wait_for_machines
 
     settings, own_name = load(FilePaths.from_environment().settings), socket.gethostname()
@@ -217,16 +217,16 @@ async def _wait_for(
     others = await wait_for_machines(
         count,
         own_name,
-        [(address, port) for address in other_addresses()],
+        [(address, port) for address in reachable_addresses()],
         lambda word: say_step(f"on {where}, run: {shlex.join(('quorate', 'validate', '--meet', word, *paths))}"),
     )
     openings = {name: _ready(conversation) for name, conversation in others.items()}
     if cluster is None:
-        openings = {own_name: run_command(python_module("quorate", *answer_words(storage))), **openings}
+        openings = {own_name: open_command_session(python_module("quorate", *answer_words(storage))), **openings}
     return await measure_machines(openings, settings, say_step, storage=storage, reserves=reserve, cluster=cluster)
 
 
-async def _ready(conversation: Conversation) -> Conversation:
+async def _ready(conversation: ValidationSession) -> ValidationSession:
     return conversation
 
 

@@ -25,7 +25,7 @@ from quorate.model.base import encode, replace
 from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
 from quorate.model.resources.copies import stored_id
 from quorate.model.resources.workload import Assignment, wants_online
-from quorate.node.service.decisions.outputs import Decided
+from quorate.node.service.decisions.outputs import AssignmentDecided
 
 ASSIGNMENTS_PER_COMMIT = 1_000
 GUARDS_PER_COMMIT = 1_500
@@ -63,13 +63,13 @@ class Coordinator:
         if isinstance(outcome, Responded):
             self._min_revision = outcome.result.position.revision
 
-    def forget(self) -> None:
+    def reset(self) -> None:
         """Forget all waiting groups and times, because this node is not the coordinator any more."""
         self._waiting.clear()
-        self._uptimes.forget()
+        self._uptimes.reset()
         self.next_check_s = self._next_maintenance_end_s = None
 
-    def assign(self, touched: set[str]) -> tuple[CommitRequest | None, list[Decided], set[str]]:
+    def assign(self, touched: set[str]) -> tuple[CommitRequest | None, list[AssignmentDecided], set[str]]:
         """Return the transaction that is due, the decisions in it, and the groups that must be checked again."""
         view, wall_s = self._view, self._wall_s()
         coordinator = view.authority.coordinator
@@ -90,10 +90,10 @@ class Coordinator:
         batch = _Transaction(view)
         due = (touched | view.groups_affected_by(touched) | self._waiting.keys()) & view.stored_groups.keys()
         self._waiting = {group: at_s for group, at_s in self._waiting.items() if group in view.groups}
-        found = decide_batch(view, due, decision_time, take=batch.take)
+        found = decide_batch(view, due, decision_time, take=batch.add)
         for group, group_result in found.results.items():
             self._update_waiting(group, group_result)
-        decided = [Decided(decision.assignment) for decision in found.decisions if not decision.removes]
+        decided = [AssignmentDecided(decision.assignment) for decision in found.decisions if not decision.removes]
         again = {decision.assignment.group for decision in found.decisions} | found.postponed
         self._next_maintenance_end_s = next_node_maintenance_end_s(view, wall_s)
         check_times_s = (self._next_maintenance_end_s, *self._waiting.values())
@@ -120,7 +120,7 @@ class _Transaction:
         self.writes: dict[str, Write] = {}
         self._size_bytes = 0
 
-    def take(self, decision: Decision, placement_state: PlacementState) -> bool:
+    def add(self, decision: Decision, placement_state: PlacementState) -> bool:
         """Add a decision to the transaction. Return True if there is room for more.
 
         The transaction is guarded by the assignment that the decision replaces, and by the records of the nodes on
@@ -142,18 +142,18 @@ class _Transaction:
         self._size_bytes += len(key) + len(value)
         wanted, intent = intent_after(view, decision), view.intents.get(made.group)
         if wanted is not None and intent is not None:
-            place = keys.INTENT_GROUP + made.group
-            self.guards[place] = Unchanged(place, intent.revision)
-            self.writes[place] = Put(place, encode(wanted))
+            record_key = keys.INTENT_GROUP + made.group
+            self.guards[record_key] = Unchanged(record_key, intent.revision)
+            self.writes[record_key] = Put(record_key, encode(wanted))
         if decision.new_primary is not None:
-            place, record = keys.REPLICATION + decision.new_primary.resource, encode(decision.new_primary.record)
-            self.guards[place] = guard(place, view.replication.get(decision.new_primary.resource))
-            self.writes[place] = Put(place, record)
-        self._guard_rivals(placement_state, made)
+            record_key, record = keys.REPLICATION + decision.new_primary.resource, encode(decision.new_primary.record)
+            self.guards[record_key] = guard(record_key, view.replication.get(decision.new_primary.resource))
+            self.writes[record_key] = Put(record_key, record)
+        self._guard_incompatible(placement_state, made)
         has_room = len(self.writes) < ASSIGNMENTS_PER_COMMIT and len(self.guards) < GUARDS_PER_COMMIT
         return has_room and self._size_bytes < BYTES_PER_COMMIT
 
-    def _guard_rivals(self, placement_state: PlacementState, made: Assignment) -> None:
+    def _guard_incompatible(self, placement_state: PlacementState, made: Assignment) -> None:
         """Add guards, so that the transaction fails if this group or an incompatible one was started meanwhile.
 
         The assignments of other groups need no guard of their own: `keys.LAST_ASSIGNED` stands for all of them.
@@ -167,8 +167,8 @@ class _Transaction:
         else:  # an offline group is placed without regard to its rivals and its demand
             others = [group.id] if group.anti_affinity_class_names or group.demand else []
         for other in map(stored_id, others):
-            place, intent = keys.INTENT_GROUP + other, view.intents.get(other)
-            self.guards.setdefault(place, guard(place, intent))
+            record_key, intent = keys.INTENT_GROUP + other, view.intents.get(other)
+            self.guards.setdefault(record_key, guard(record_key, intent))
 
 
 class NodeUptimes:
@@ -183,7 +183,7 @@ class NodeUptimes:
         self._joining: dict[int, float] = {}
         self._future_times = FutureTimes()
 
-    def forget(self) -> None:
+    def reset(self) -> None:
         """Forget when each node was first seen, so that counting begins again."""
         self._up_since.clear()
         self._joining.clear()

@@ -40,16 +40,16 @@ from quorate.model.resources.workload import (
     wants_online,
 )
 from quorate.node.service.decisions.outputs import (
-    SHARED,
+    SHARED_HOST,
+    GroupSettled,
     HostCommand,
     NeedHost,
     Output,
     Prepare,
-    Settled,
+    dedicated_host_of,
     host_of,
-    own_host_of,
 )
-from quorate.node.service.decisions.replicas import Replicas
+from quorate.node.service.decisions.replicas import ReplicaManager
 
 STATUSES_PER_COMMIT = 100
 """The maximum number of status records in one transaction. etcd allows 2,048 operations and 1.5 MiB."""
@@ -83,9 +83,9 @@ class GroupOwner:
         """True if the node is being stopped: all groups are taken offline here, and none starts again."""
         self.lease_missed = False
         """True if a group was checked while the lease was not valid. A valid lease starts a check of all groups."""
-        self.own_hosts: dict[str, bool] = {}
+        self.dedicated_hosts: dict[str, bool] = {}
         """For each dedicated host (one that runs a single resource): True if it has reported its resources."""
-        self.replicas = Replicas(node, view)
+        self.replicas = ReplicaManager(node, view)
         self._view = view
         self._pending_status: dict[str, GroupStatus] = {}
         self._transient_until: dict[str, float] = {}
@@ -96,19 +96,19 @@ class GroupOwner:
         self._online: set[str] = set()
         self._prepared: dict[str, tuple[int, int]] = {}
 
-    def host_state(
+    def on_resource_state(
         self, group: str, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS
     ) -> None:
         """Record the state of a resource, as its host reported it."""
         self._run_of(group).record_state(resource, state, detail, flags)
         self._view.dirty.add(group)
 
-    def contact_lost(self, resources: frozenset[str]) -> None:
+    def on_contact_lost(self, resources: frozenset[str]) -> None:
         """Record that the connection to the host of these resources was lost. The resources may still run."""
         for run in self.runs.values():
             run.contact_lost(resources)
 
-    def host_lost(self, resources: frozenset[str]) -> None:
+    def on_host_lost(self, resources: frozenset[str]) -> None:
         """Record that the host of these resources has died."""
         for group, run in self.runs.items():
             if resources & run.resources.keys():
@@ -146,7 +146,7 @@ class GroupOwner:
             r: self.replicas.promotion(spec, incarnation) for r, spec in members.items() if spec.is_replicated
         }
         maintained_resources = resources_in_maintenance(self._view, group, order.wall_s)
-        may_start = lease_valid and up and self._may_begin(run, assignment, order, now)
+        may_start = lease_valid and up and self._may_start(run, assignment, order, now)
         # A unit that is added to a running group can still run on other nodes, too.
         stopped = (spec for r, spec in members.items() if r not in run.resources or run.resources[r].state == "offline")
         may_start = may_start and uncontrolled_unit(self._view, assignment, units_of(stopped)) is None
@@ -202,7 +202,7 @@ class GroupOwner:
         else:
             self._transient_until.pop(group, None)
         needed = [NeedHost(host) for host in sorted(set(missing.values()))]
-        return [*needed, *(HostCommand(group, command) for command in commands), *self._settled(group, run)]
+        return [*needed, *(HostCommand(group, command) for command in commands), *self._settled_outputs(group, run)]
 
     def _needs_reset(self, run: GroupRun, now: float, wall_s: float) -> str:
         """Return the resource whose hung disk requires a reset of this node now, or ""."""
@@ -217,7 +217,7 @@ class GroupOwner:
         self.due[group] = min(run.reset_due_at, self.due.get(group, run.reset_due_at))
         return ""
 
-    def _may_begin(self, run: GroupRun, assignment: Assignment, order: StartOrder, now: float) -> bool:
+    def _may_start(self, run: GroupRun, assignment: Assignment, order: StartOrder, now: float) -> bool:
         """Return True if the group may start now, because it need not wait for other groups.
 
         Once this has returned True, the group is not checked again until its next start (behaviours 03 §11 to §13).
@@ -267,9 +267,9 @@ class GroupOwner:
 
     def _unreported_host(self, spec: ResourceSpec) -> str:
         """Return the name of the resource's dedicated host if it may run there and that has not reported, or ""."""
-        own = own_host_of(spec)
-        needed = host_of(spec) != SHARED or own in self.own_hosts
-        return own if needed and not self.own_hosts.get(own, False) else ""
+        own = dedicated_host_of(spec)
+        needed = host_of(spec) != SHARED_HOST or own in self.dedicated_hosts
+        return own if needed and not self.dedicated_hosts.get(own, False) else ""
 
     def _report(self, group: str, status: GroupStatus, now: float, *, transient: bool) -> None:
         """Queue a group's status for the next transaction. If its state is transient, recheck it later instead."""
@@ -301,7 +301,7 @@ class GroupOwner:
             self._online.discard(group)
             self._pending_status.pop(group, None)
 
-    def _settled(self, group: str, run: GroupRun) -> list[Output]:
+    def _settled_outputs(self, group: str, run: GroupRun) -> list[Output]:
         members, intent = self._view.resources_of.get(group, {}), self._view.intent(group)
         online = bool(members) and all(
             (run.resources[r].state == "online") == should_be_online(spec, intent)
@@ -312,7 +312,7 @@ class GroupOwner:
         if online == (group in self._online):
             return []
         (self._online.add if online else self._online.discard)(group)
-        return [Settled(group, online)]
+        return [GroupSettled(group, online)]
 
     def prepare(self, group: str) -> list[Output]:
         """Prepare the resource hosts of this node for the start of a group.

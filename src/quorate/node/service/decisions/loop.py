@@ -47,9 +47,9 @@ from quorate.node.service.decisions.group_owner import GroupOwner
 from quorate.node.service.decisions.node_facts import report_lapses, report_paths, report_software, report_watchdog
 from quorate.node.service.decisions.outputs import Output, ReplicaOrder, StoreRequest
 
-QUIET_STEP_S: Final = 1.0
+IDLE_STEP_S: Final = 1.0
 """The maximum interval between two steps. Often nothing changes for hours."""
-PATIENCE: Final = (1, 1, 2, 4)
+TIMEOUT_FACTORS: Final = (1, 1, 2, 4)
 """The timeout multipliers for a transaction and its retries (decision 0269).
 
 An election loses at most the first two attempts. After that the store is slow, and each attempt makes it slower."""
@@ -58,7 +58,7 @@ An election loses at most the first two attempts. After that the store is slow, 
 class DaemonDecisions:
     """Makes the daemon's decisions.
 
-    Pass inputs, call `step`, then `take` the outputs and wait until `deadline`. After a report from the sentinel, a
+    Pass inputs, call `step`, then `take_outputs` the outputs and wait until `deadline`. After a report from the sentinel, a
     step is needed only if `needs_step` says so.
     """
 
@@ -98,11 +98,11 @@ class DaemonDecisions:
         self._paths_due_at = self._suspected_at = 0.0
         self._outputs: list[Output] = []
         self._requests: dict[int, Request] = {}
-        self._unanswered: dict[purposes.Purpose, int] = {}
+        self._timeouts: dict[purposes.Purpose, int] = {}
         """For each purpose, how many of its last transactions timed out."""
         self._next_id = 0
         self._order: Order | None = None
-        self._led = False
+        self._was_coordinator = False
         self._takes_groups = False
         self._next_reset_at: float | None = None
         """The time when the next watchdog has certainly reset its machine, in seconds since boot."""
@@ -112,29 +112,29 @@ class DaemonDecisions:
 
     # ---------------------------------------------------------------- inputs
 
-    def report(self, report: Report) -> None:
+    def on_report(self, on_report: Report) -> None:
         """Record a report of the sentinel."""
-        if self._group_owner.lease_missed and report.lease_until > report.now:
+        if self._group_owner.lease_missed and on_report.lease_until > on_report.now:
             self._group_owner.lease_missed = False
             self.view.all_dirty = True
         previous = self.sentinel_report
-        if previous is not None and report.suspended is None and previous.suspended is not None:
-            self._replicas.resumed(report.now, previous.suspended)
+        if previous is not None and on_report.suspended is None and previous.suspended is not None:
+            self._replicas.on_resume(on_report.now, previous.suspended)
             self.view.all_dirty = True
-        self.membership.adopt(report)
-        if report.order is not None and report.order.incarnation:
+        self.membership.adopt(on_report)
+        if on_report.order is not None and on_report.order.incarnation:
             self._takes_groups = True  # this incarnation predates this daemon, so *stopping* was meant for it
-        self._own_lapses.handle_report(report, self._wall_s())
-        update_suspended(self.view, self.node, report)
-        self.sentinel_report = report
-        if self._settled is not None and report.stable_fields() != self._settled:
+        self._own_lapses.handle_report(on_report, self._wall_s())
+        update_suspended(self.view, self.node, on_report)
+        self.sentinel_report = on_report
+        if self._settled is not None and on_report.stable_fields() != self._settled:
             self._settled = None
 
-    def paths_measured(self, paths: tuple[PathState, ...], duplicate_nodes: tuple[int, ...]) -> None:
+    def on_paths(self, paths: tuple[PathState, ...], duplicate_nodes: tuple[int, ...]) -> None:
         """Record the paths that the sentinel measured, and the nodes that two machines claim to be."""
         self.paths, self._claimed_twice, self._paths_reported = paths, duplicate_nodes, False
 
-    def read_all(self, position: Position, items: Iterable[KeyValue], sent_at: float | None = None) -> None:
+    def on_full_read(self, position: Position, items: Iterable[KeyValue], sent_at: float | None = None) -> None:
         """Load a full read of the store into the cache. With `sent_at`, the read can also renew the lease.
 
         A new daemon on a node that is alone has no time for a second read to renew its lease (rule 3).
@@ -144,67 +144,67 @@ class DaemonDecisions:
         if sent_at is not None:
             self._full_read = Responded(sent_at, StoreSnapshot(position, items))
 
-    def watched(self, position: Position, changes: Iterable[WatchEvent]) -> None:
+    def on_watch(self, position: Position, changes: Iterable[WatchEvent]) -> None:
         """Apply changes from the store's watch to the cache."""
         self.view.apply(position, changes)
 
-    def outcome(self, request_id: int, outcome: Outcome, now: float) -> None:
+    def on_outcome(self, request_id: int, on_outcome: Outcome, now: float) -> None:
         """Process the outcome of a store request."""
         request = self._requests.pop(request_id, None)
         if request is None:
             return
         purpose = request.purpose
-        unanswered = self._unanswered.pop(purpose, 0)
-        if isinstance(outcome, Unknown):
-            self._unanswered[purpose] = min(unanswered + 1, len(PATIENCE) - 1)
+        timeouts = self._timeouts.pop(purpose, 0)
+        if isinstance(on_outcome, Unknown):
+            self._timeouts[purpose] = min(timeouts + 1, len(TIMEOUT_FACTORS) - 1)
         if isinstance(purpose, purposes.MembershipPurpose):
-            renewal = self.membership.handle_outcome(request, outcome, now, self.view.authority)
+            renewal = self.membership.handle_outcome(request, on_outcome, now, self.view.authority)
             if renewal is not None:
                 self._outputs.append(renewal)
             return
         match purpose:
             case purposes.ReportGroups():
-                self._group_owner.on_status_outcome(outcome)
+                self._group_owner.on_status_outcome(on_outcome)
             case purposes.Assign():
-                self._coordinator.on_outcome(outcome)
+                self._coordinator.on_outcome(on_outcome)
             case purposes.ReportReplica():
                 assert isinstance(request, CommitRequest)
-                self._replicas.on_outcome(purpose.resource, request, outcome)
+                self._replicas.on_outcome(purpose.resource, request, on_outcome)
             case purposes.ReportNode("paths"):
                 self._paths_due_at = 0.0  # a further report waits for a turn of its own
             case purposes.ClearStopping() | purposes.CountFailures() | purposes.RecordResets() | purposes.ReportNode():
                 pass  # the store's watch shows the result
 
-    def host_state(
+    def on_resource_state(
         self, group: str, resource: str, state: ResourceState, detail: str, flags: ResourceFlags = NO_FLAGS
     ) -> None:
         """Record the state of a resource and the flags of its type, as its host reported them."""
-        self._group_owner.host_state(group, resource, state, detail, flags)
+        self._group_owner.on_resource_state(group, resource, state, detail, flags)
 
-    def host_connected(self, resources: frozenset[str]) -> None:
+    def on_host_connected(self, resources: frozenset[str]) -> None:
         """Record that a host of these resources has connected. It must get the orders for their replicas again."""
         self._replicas.forget(resources)
 
-    def replica_state(self, resource: str, state: ReplicaState) -> None:
+    def on_replica_state(self, resource: str, state: ReplicaState) -> None:
         """Record what a host reports about the replica of a resource."""
-        self._replicas.reported(resource, state)
+        self._replicas.on_report(resource, state)
 
     def spec_for_host(self, spec: ResourceSpec) -> ResourceSpec:
         """Return the spec that the resource host must currently use for this resource."""
         run = self.runs.get(spec.group)
         return run.spec_for_host(spec) if run is not None else spec
 
-    def contact_lost(self, resources: frozenset[str]) -> None:
+    def on_contact_lost(self, resources: frozenset[str]) -> None:
         """Record that the connection to the host of these resources was lost.
 
         The state of these resources is unknown until their host reports again.
         """
-        self._group_owner.contact_lost(resources)
+        self._group_owner.on_contact_lost(resources)
         self._replicas.forget(resources)
 
-    def host_lost(self, resources: frozenset[str]) -> None:
+    def on_host_lost(self, resources: frozenset[str]) -> None:
         """Record that the host of these resources has died."""
-        self._group_owner.host_lost(resources)
+        self._group_owner.on_host_lost(resources)
 
     def update_shared_host(self, *, ready: bool) -> None:
         """Record whether the shared host has reported its resources.
@@ -214,7 +214,7 @@ class DaemonDecisions:
         self._shared_host_ready = ready
         self.membership.can_host = ready and self._keys_known
 
-    def wait_for_keys(self, *, known: bool) -> None:
+    def update_keys(self, *, known: bool) -> None:
         """Record whether this node has requested newer shared keys from the others. Until then, it does not join.
 
         The first store that responds could be an evicted machine's.
@@ -222,20 +222,20 @@ class DaemonDecisions:
         self._keys_known = known
         self.membership.can_host = known and self._shared_host_ready
 
-    def update_own_host(self, host: str, *, known: bool) -> None:
+    def update_dedicated_host(self, host: str, *, known: bool) -> None:
         """Record whether a dedicated host has reported its resources, or the connection to it was lost."""
-        self._group_owner.own_hosts[host] = known
+        self._group_owner.dedicated_hosts[host] = known
 
     def is_command_valid(self, command: BringOnline, now: float) -> bool:
         """Return True if a delayed command to bring a resource online may still be sent.
 
         The assignment, the incarnation and the lease must still be valid.
         """
-        spec, report = command.spec, self.sentinel_report
+        spec, on_report = command.spec, self.sentinel_report
         run, known = self.runs.get(spec.group), self.view.assignments.get(spec.group)
         resource_run = run.resources.get(spec.id) if run is not None else None
         if (
-            report is None
+            on_report is None
             or known is None
             or resource_run is None
             or resource_run.requested_state != "online"
@@ -249,9 +249,9 @@ class DaemonDecisions:
             command.token,
             "run",
         )
-        return is_assigned_here and self.is_up and now < report.lease_until and report.ended != incarnation
+        return is_assigned_here and self.is_up and now < on_report.lease_until and on_report.ended != incarnation
 
-    def command_not_sent(self, spec: ResourceSpec, why: str) -> None:
+    def on_command_not_sent(self, spec: ResourceSpec, why: str) -> None:
         """Record that a delayed command to bring a resource online was not sent.
 
         If `why` is set, the resource has failed. A resource without this command does not run. If the connection to its
@@ -260,9 +260,9 @@ class DaemonDecisions:
         run = self.runs.get(spec.group)
         resource_run = run.resources.get(spec.id) if run is not None else None
         if resource_run is not None and resource_run.requested_state == "online" and resource_run.known:
-            self._group_owner.host_state(spec.group, spec.id, "failed" if why else "offline", why)
+            self._group_owner.on_resource_state(spec.group, spec.id, "failed" if why else "offline", why)
 
-    def online_here(self) -> list[ResourceSpec]:
+    def online_resources(self) -> list[ResourceSpec]:
         """Return the resources that are online on this node, as their hosts report."""
         found = (r for run in self.runs.values() for r, one in run.resources.items() if one.state == "online")
         return [self.view.resources[resource].record for resource in found if resource in self.view.resources]
@@ -273,9 +273,9 @@ class DaemonDecisions:
         one = run.resources.get(resource) if run is not None else None
         return one is not None and one.known and one.state not in STOPPED_STATES
 
-    def forget_own_host(self, host: str) -> None:
+    def forget_dedicated_host(self, host: str) -> None:
         """Forget a dedicated host that was stopped. No resource was running in it."""
-        self._group_owner.own_hosts.pop(host, None)
+        self._group_owner.dedicated_hosts.pop(host, None)
 
     def take_all_offline(self) -> None:
         """Take all groups offline on this node, and start none again, because the node is being stopped."""
@@ -293,22 +293,22 @@ class DaemonDecisions:
 
     def step(self, now: float) -> None:
         """Decide everything that is due now."""
-        report = self.sentinel_report
-        if report is None:
+        on_report = self.sentinel_report
+        if on_report is None:
             self._due = None  # nothing can be decided before the first report of the sentinel
             return
         busy = frozenset(request.purpose for request in self._requests.values())
         self.membership.compatible = functional_level(self.view) <= self.membership.software.release
-        self._write_own_status(report, busy, now)
+        self._write_own_status(on_report, busy, now)
         self.view.authority.barred = barred_nodes(self.view, self._wall_s())
         self.view.authority.expulsions_left = left(self.view, self._wall_s())
         self.view.authority.stopping = frozenset(n for n, one in self.view.node_intents.items() if one.record.stopping)
-        self._common_outage.handle_report(self.view, report, self.membership.timings.profile_lease_s)
-        update_suspended(self.view, self.node, report)
+        self._common_outage.handle_report(self.view, on_report, self.membership.timings.profile_lease_s)
+        update_suspended(self.view, self.node, on_report)
         self.membership.wall_s = self._wall_s()
         key_change = self.view.key_change
         self.membership.single_node_lease.members_restart = key_change is not None and key_change.record.step != "done"
-        step = self.membership.step(now, self.view.authority, report, busy)
+        step = self.membership.step(now, self.view.authority, on_report, busy)
         if self._full_read is not None:
             answered, self._full_read = self._full_read, None
             read = ReadRequest(purposes.RenewLease(), (keys.member(self.node), keys.COORDINATOR))
@@ -320,13 +320,13 @@ class DaemonDecisions:
             self._outputs.append(step.order)
         for request in step.requests:
             self._send(request)
-        leads = self.membership.is_coordinator(self.view.authority, report)
-        touched = self._touched(now, newly_leading=leads and not self._led)
-        self._led = leads
+        leads = self.membership.is_coordinator(self.view.authority, on_report)
+        touched = self._touched(now, newly_leading=leads and not self._was_coordinator)
+        self._was_coordinator = leads
         self._next_reset_at = None
         if not leads:
             self._resets.reset()
-            self._coordinator.forget()
+            self._coordinator.reset()
         again: set[str] = set()
         if leads:
             self._count_failures(busy)
@@ -334,7 +334,7 @@ class DaemonDecisions:
             again = self._assign(touched, busy)
         if self.hosts_ready:
             self._outputs += self._own_limits.update(touched, self.membership.incarnation)
-            self._run(touched, now, report, busy)
+            self._run(touched, now, on_report, busy)
         self.view.dirty |= again
         deadlines = [due for due in self._group_owner.due.values() if due > now]
         if self._coordinator.next_check_s is not None:
@@ -344,9 +344,9 @@ class DaemonDecisions:
         self._due = now if self._repeat_step else min(deadlines, default=None)
         self._lease_margin_s = step.lease_margin_s
         self._repeat_step = False
-        self._settled = report.stable_fields() if self._has_nothing_to_do(report, now) else None
+        self._settled = on_report.stable_fields() if self._has_nothing_to_do(on_report, now) else None
         if self._settled is not None:
-            self._unanswered.clear()
+            self._timeouts.clear()
 
     @property
     def deadline(self) -> float | None:
@@ -355,14 +355,14 @@ class DaemonDecisions:
 
     def needs_step(self, now: float) -> bool:
         """Return False if the last step had nothing to do, no report has changed since then, and nothing is due."""
-        report = self.sentinel_report
-        if report is None or self._settled is None:
+        on_report = self.sentinel_report
+        if on_report is None or self._settled is None:
             return True
-        if self._lease_margin_s is not None and report.lease_until - report.now < self._lease_margin_s:
+        if self._lease_margin_s is not None and on_report.lease_until - on_report.now < self._lease_margin_s:
             return True
         return self._due is not None and self._due <= now
 
-    def _has_nothing_to_do(self, report: Report, now: float) -> bool:
+    def _has_nothing_to_do(self, on_report: Report, now: float) -> bool:
         """Return True if the daemon waits for nothing. Otherwise some rules need a step in each heartbeat interval."""
         view, authority = self.view, self.view.authority
         return (
@@ -372,9 +372,9 @@ class DaemonDecisions:
             and not (
                 self._outputs or self._requests or self._group_owner.has_pending_status or view.dirty or view.all_dirty
             )
-            and not (report.silent or report.is_ending or self.membership.leaving or self.membership.is_giving_up)
+            and not (on_report.silent or on_report.is_ending or self.membership.leaving or self.membership.is_giving_up)
             and not self._group_owner.all_offline_requested
-            and not any(one.suspended and not one.silent for one in report.heard)
+            and not any(one.suspended and not one.silent for one in on_report.heard)
             and all(map(self._is_calm, {*authority.listed, *authority.members, *authority.joins}))
         )
 
@@ -413,22 +413,24 @@ class DaemonDecisions:
         if writes and purposes.RecordResets() not in busy:
             self._send(CommitRequest(purposes.RecordResets(), guards, writes))
 
-    def _write_own_status(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> None:
+    def _write_own_status(self, on_report: Report, busy: frozenset[purposes.Purpose], now: float) -> None:
         """Write this node's status: software, watchdog, lapses and paths (rule 14: only while it is up)."""
         if not self.is_up:
             return
         incarnation = self.membership.incarnation
-        armed_s = report.watchdog_s if report.incarnation == incarnation else 0.0
+        armed_s = on_report.watchdog_s if on_report.incarnation == incarnation else 0.0
         if self.view.authority.members[self.node].record.suspicion is not None:
             self._suspected_at = now
         paths = None
         if not self._paths_reported:  # paths are reported only after a new measurement, once a second
-            not_hearing_us = frozenset(h.peer.node for h in report.heard if not h.silent and self.node not in h.heard)
+            not_hearing_us = frozenset(
+                h.peer.node for h in on_report.heard if not h.silent and self.node not in h.heard
+            )
             paths = report_paths(self.view, self.node, self.paths, not_hearing_us, self._claimed_twice)
             self._paths_reported = paths is None
             if paths is None:
                 self._paths_due_at = 0.0
-            elif not self._has_turn_for_paths(report, busy, now):
+            elif not self._has_turn_for_paths(on_report, busy, now):
                 paths = None
         for request in (
             report_software(self.view, self.node, self.membership.software),
@@ -439,19 +441,19 @@ class DaemonDecisions:
             if request is not None and request.purpose not in busy:
                 self._send(request)
 
-    def _has_turn_for_paths(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> bool:
+    def _has_turn_for_paths(self, on_report: Report, busy: frozenset[purposes.Purpose], now: float) -> bool:
         """Return False while other nodes report their paths, or while this node needs the store for its lease."""
         timings = self.membership.timings_in_use
         if now < self._suspected_at + timings.declaration_wait_s:
             self._paths_due_at = now  # the coordinator needs the paths to resolve a partition
         self._paths_due_at = self._paths_due_at or now + path_report_delay_s(self.view, self.node, timings)
-        is_lease_safe = purposes.RenewLease() not in busy and report.lease_until - now > timings.lease_s / 2
+        is_lease_safe = purposes.RenewLease() not in busy and on_report.lease_until - now > timings.lease_s / 2
         return now >= self._paths_due_at and is_lease_safe
 
-    def _run(self, touched: set[str], now: float, report: Report, busy: frozenset[purposes.Purpose]) -> None:
+    def _run(self, touched: set[str], now: float, on_report: Report, busy: frozenset[purposes.Purpose]) -> None:
         incarnation = self.membership.incarnation
         up = self.membership.is_up(self.view.authority)
-        lease_valid = now < report.lease_until and report.ended != incarnation
+        lease_valid = now < on_report.lease_until and on_report.ended != incarnation
         order = StartOrder(self.view, self._wall_s(), self._future_times)
         due = touched | self._group_owner.delayed_groups if touched else touched
         for group in self._in_order(due):
@@ -459,7 +461,7 @@ class DaemonDecisions:
             self._outputs += self._group_owner.prepare(group)
             if not lease_valid and replicated_resource(self.view, group) is not None:
                 self._group_owner.lease_missed = True  # its replica must be rechecked, even as a standby
-            if replicated_resource(self.view, group) is not None and (until := self._replicas.patient_until(now)):
+            if replicated_resource(self.view, group) is not None and (until := self._replicas.reconnect_deadline(now)):
                 self._group_owner.due[group] = min(until, self._group_owner.due.get(group, until))
             for wanted in self._replicas.step(group, now, incarnation, busy) if up and lease_valid else ():
                 if isinstance(wanted, ReplicaOrder):
@@ -488,10 +490,10 @@ class DaemonDecisions:
         self._next_id += 1
         self._requests[self._next_id] = request
         is_urgent = request.purpose != purposes.ReportNode("paths")
-        patience = PATIENCE[self._unanswered.get(request.purpose, 0) if is_urgent else -1]
-        self._outputs.append(StoreRequest(self._next_id, request, patience))
+        factor = TIMEOUT_FACTORS[self._timeouts.get(request.purpose, 0) if is_urgent else -1]
+        self._outputs.append(StoreRequest(self._next_id, request, factor))
 
-    def take(self) -> list[Output]:
+    def take_outputs(self) -> list[Output]:
         """Return the outputs since the last call, and forget them."""
         outputs, self._outputs = self._outputs, []
         return outputs
@@ -499,7 +501,7 @@ class DaemonDecisions:
     # ---------------------------------------------------------------- queries
 
     @property
-    def left(self) -> bool:
+    def has_left(self) -> bool:
         """True if this node has left cleanly, or was never a part of the cluster."""
         return self.membership.left
 

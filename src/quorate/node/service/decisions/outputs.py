@@ -12,7 +12,7 @@ from quorate.model.base import LocalValue
 from quorate.model.resources.workload import Assignment, ResourceSpec
 from quorate.wire.host_names import OWN_PREFIX
 
-SHARED = "shared"
+SHARED_HOST = "shared"
 """The name of the resource host that resources share by default."""
 
 
@@ -21,7 +21,7 @@ class StoreRequest(LocalValue):
 
     id: int
     request: Request
-    patience: int = 1
+    timeout_factor: int = 1
     """The multiplier for the transaction's timeout. It grows while the store keeps timing out."""
 
 
@@ -53,14 +53,14 @@ class NeedHost(LocalValue):
     host: str
 
 
-class Settled(LocalValue):
+class GroupSettled(LocalValue):
     """An output: a group on this node has reached its desired state (`online` is True), or has left it."""
 
     group: str
     online: bool
 
 
-class Decided(LocalValue):
+class AssignmentDecided(LocalValue):
     """An output for the log and for explanations: the coordinator requests an assignment."""
 
     assignment: Assignment
@@ -75,17 +75,17 @@ Output = (
     | ReplicaOrder
     | Prepare
     | NeedHost
-    | Settled
+    | GroupSettled
     | RuleNote
-    | Decided
+    | AssignmentDecided
 )
 
 
 def host_of(spec: ResourceSpec) -> str:
     """Return the name of the host in which a resource runs."""
-    return own_host_of(spec) if spec.separate_monitor else SHARED
+    return dedicated_host_of(spec) if spec.separate_monitor else SHARED_HOST
 
 
-def own_host_of(spec: ResourceSpec) -> str:
+def dedicated_host_of(spec: ResourceSpec) -> str:
     """Return the name of the dedicated host that runs only this resource while `separate_monitor` is set."""
     return f"{OWN_PREFIX}{spec.id[:8]}"

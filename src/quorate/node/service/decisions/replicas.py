@@ -52,11 +52,11 @@ from quorate.node.service.decisions.outputs import ReplicaOrder
 
 REPORT_INTERVAL_S: Final = 5.0
 """Seconds between reports of a position that nobody waits for. They reveal lag and outdated disks."""
-RECONNECT_S: Final = 10.0
+RECONNECT_GRACE_S: Final = 10.0
 """Seconds after a suspension in which a primary drops no replica: their connections have timed out meanwhile."""
 
 
-class Replicas:
+class ReplicaManager:
     """Runs this node's replicas, including standbys."""
 
     def __init__(self, node: int, view: ClusterView) -> None:
@@ -73,22 +73,22 @@ class Replicas:
         are written to the store."""
         self._given_up: set[str] = set()
         """The resources whose local data may be deleted, because the store has recorded it as incomplete."""
-        self._patient_until = 0.0
+        self._reconnect_until = 0.0
         """Until when the primaries wait for replicas to reconnect, in seconds since boot."""
 
-    def resumed(self, now: float, frozen: Collection[str]) -> None:
+    def on_resume(self, now: float, frozen: Collection[str]) -> None:
         """Record that this node has resumed the `frozen` groups. The replicas of all other groups were killed."""
-        self._patient_until = now + RECONNECT_S
+        self._reconnect_until = now + RECONNECT_GRACE_S
         for resource in list(self._steps):
             known = self._view.resources.get(resource)
             if known is not None and known.record.group not in frozen:
                 del self._steps[resource]
 
-    def patient_until(self, now: float) -> float | None:
+    def reconnect_deadline(self, now: float) -> float | None:
         """Return when the reconnect period after a suspension ends, or None if it is over."""
-        return self._patient_until if now < self._patient_until else None
+        return self._reconnect_until if now < self._reconnect_until else None
 
-    def reported(self, resource: str, state: ReplicaState) -> None:
+    def on_report(self, resource: str, state: ReplicaState) -> None:
         """Record what a host reports about its replica."""
         known = self._view.resources.get(resource)
         state = replace(state, data=state.data and data_identity(state.data, state.adoption))
@@ -199,7 +199,7 @@ class Replicas:
         elif (leads or stops) and known is not None and state.in_force is not None:
             followers, ordered = self._followers(spec, known.record, state), self._unconfirmed(spec.id, state)
             missing = set(state.in_force.setting.members) - followers.keys()
-            if now < self._patient_until and not missing.isdisjoint(self._view.authority.up()):
+            if now < self._reconnect_until and not missing.isdisjoint(self._view.authority.up()):
                 return
             statuses, policy = replica_statuses(self._view, spec.id), durability_policy_of(self._view, spec)
             needing_resync = {node for node, status in statuses.items() if status.needs_rebuild(known.record.data)}
@@ -231,8 +231,8 @@ class Replicas:
             self._build_status(spec, state, incarnation),
             self._view.replicas.get(spec.id, {}).get(self._node),
         )
-        reported = known.record if known is not None else None
-        wanted = adoption_step(record, assignment.number, status, reported, state.used_generation)
+        on_report = known.record if known is not None else None
+        wanted = adoption_step(record, assignment.number, status, on_report, state.used_generation)
         if wanted is not None:
             yield wanted
 
@@ -323,9 +323,9 @@ class Replicas:
         if isinstance(outcome, Responded) and isinstance(outcome.result, CommitResult) and outcome.result.succeeded:
             for write in request.writes:
                 if isinstance(write, Put) and write.key == keys.REPLICATION + resource:
-                    self._note_given_up(resource, write.value)
+                    self._record_given_up(resource, write.value)
 
-    def _note_given_up(self, resource: str, value: bytes) -> None:
+    def _record_given_up(self, resource: str, value: bytes) -> None:
         written = decode(value, ReplicationRecord, resource)
         (self._given_up.add if self._node in written.incomplete else self._given_up.discard)(resource)
 
