@@ -16,7 +16,7 @@ from in_memory.command_line import CommandLine
 from quorate.model import keys
 from quorate.model.membership import MemberRecord
 from quorate.model.resources.replication import ReplicaStatus
-from quorate.output.service_templates import TEMPLATES, Template, command_of
+from quorate.output.service_templates import TEMPLATES, Template, equivalent_command
 
 ANSWERS = {
     "name": "web",
@@ -60,7 +60,7 @@ def test_command_that_the_console_shows_makes_the_same_service(
         leave_one_node_up(line)
     given = {one.name: ANSWERS.get(one.name, "nginx") for one in template.questions if not one.is_routing}
     answers = {**given, "template": template.key, "start": "no", "node:node2": "first"}
-    command = command_of(answers)
+    command = equivalent_command(answers)
     assert ANSWERS["password"] not in command
     (tmp_path / "password").write_text(given.get("users", ANSWERS["password"]))
     (tmp_path / "password").chmod(0o600)
@@ -203,7 +203,7 @@ def test_command_of_the_console_makes_a_service_on_a_replicated_disk_without_a_w
     answers = {**ANSWERS, "template": "share", "replicated": "yes", "minor": "2"}
     answers |= {"node:node1": "", "node:node2": "never", "node:node3": ""}
 
-    line.run(*shlex.split(command_of(answers))[1:], "device@node3=/dev/vg1/a")
+    line.run(*shlex.split(equivalent_command(answers))[1:], "device@node3=/dev/vg1/a")
 
     assert "watchdog" not in line.printed[-1]
     made = resources_of(line, "web")

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from in_memory.command_line import CommandLine
 
-from quorate.output.service_templates import command_of
+from quorate.output.service_templates import equivalent_command
 
 WEB = ("add", "web", "--program", "/bin/sleep 9", "user=nobody", "--no-start")
 
@@ -21,7 +21,7 @@ def resources(line: CommandLine) -> dict[str, tuple[str, dict[str, object], list
 def test_command_of_the_assistant_makes_a_routed_address_a_cloud_address_and_a_probe_port(line: CommandLine) -> None:
     answers = {"template": "program", "name": "web", "command_line": "/bin/sleep 9", "user": "nobody", "start": "no"}
     answers |= {"address": "192.0.2.10", "provider": "aws-route", "route_tables": "rtb-1, rtb-2", "probe_port": "61000"}
-    line.run(*shlex.split(command_of(answers))[1:])
+    line.run(*shlex.split(equivalent_command(answers))[1:])
     made = resources(line)
     assert made["address"][1] == {"address": "192.0.2.10", "way": "routed"}
     wanted = {"address": "192.0.2.10", "provider": "aws-route", "route_tables": ["rtb-1", "rtb-2"]}

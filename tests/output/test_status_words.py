@@ -12,7 +12,7 @@ from quorate.control.queries.failures import MAX_EXPLAINED_GROUPS
 from quorate.control.queries.incidents import list_incidents
 from quorate.control.queries.status import cluster_status
 from quorate.model.base import replace
-from quorate.output.availability import percent
+from quorate.output.availability import uptime_text
 from quorate.output.status import cluster_details
 from quorate.schema.availability import GroupAvailabilityView
 from quorate.schema.objects import StoreView
@@ -39,12 +39,14 @@ def test_status_never_says_that_a_needed_voter_may_fail(up: int, further: int, w
 
 @pytest.mark.parametrize(("part", "words"), [(1.0, "100.00 %"), (0.999999, "99.99 %"), (0.4399, "43.99 %")])
 def test_uptime_has_two_decimals_and_is_rounded_down(part: float, words: str) -> None:
-    assert percent(GroupAvailabilityView(group="g", available=part, expected_s=3600, interrupted_s=0)) == words
+    assert uptime_text(GroupAvailabilityView(group="g", available=part, expected_s=3600, interrupted_s=0)) == words
 
 
 def test_new_group_has_an_uptime_only_after_an_hour_or_after_downtime() -> None:
-    assert percent(GroupAvailabilityView(group="g", available=1, expected_s=50, interrupted_s=0)) == "no downtime yet"
-    assert percent(GroupAvailabilityView(group="g", available=0.9, expected_s=50, interrupted_s=5)) == "90.00 %"
+    assert (
+        uptime_text(GroupAvailabilityView(group="g", available=1, expected_s=50, interrupted_s=0)) == "no downtime yet"
+    )
+    assert uptime_text(GroupAvailabilityView(group="g", available=0.9, expected_s=50, interrupted_s=5)) == "90.00 %"
 
 
 def test_time_has_a_day_and_a_year_only_if_they_are_not_the_present_ones() -> None:

@@ -54,17 +54,17 @@ def check_length(path: str, view: ClusterView, limit: int | None) -> None:
 
 def render_text(value: Value, width: int) -> bytes:
     """Render a view as text. Raise Refused if it has no text form or is too long."""
-    from quorate.output.render import coloured_text, plain_lines
-    from quorate.output.views import NoPage, page_of
+    from quorate.output.render import colored_text, plain_lines
+    from quorate.output.views import UnsupportedView, page_of
 
     try:
         page = page_of(value)
-    except NoPage:
+    except UnsupportedView:
         raise Refused([error("view_without_text", where="accept")]) from None
     text = "".join(f"{line}\n" for line in plain_lines(page))
     if len(text) > MAX_CHARACTERS:
         raise _too_long()
-    return (coloured_text(page, width) if width else text).encode()
+    return (colored_text(page, width) if width else text).encode()
 
 
 def _too_long() -> Refused:

@@ -15,7 +15,7 @@ from quorate.cli.session import Session, parse_pairs
 from quorate.model.problems import Refused, error
 from quorate.model.resources.node_values import property_of
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue
-from quorate.output.property_value import entries_of
+from quorate.output.property_value import split_list
 
 Find = Callable[[str], PropertyDefinition | None]
 _NUMBER = re.compile(r"-?\d+(\.\d+)?")
@@ -68,7 +68,7 @@ def _value(definition: PropertyDefinition | None, text: str) -> PropertyValue:
         case PropertyKind.STRING:
             return text
         case PropertyKind.STRINGS:
-            return [*entries_of(text)]
+            return [*split_list(text)]
         case PropertyKind.INTEGER:
             return int(text) if re.fullmatch(r"-?\d+", text) else text
         case PropertyKind.NUMBER:

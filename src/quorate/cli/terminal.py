@@ -54,10 +54,10 @@ def say_json(value: object, indent: int | None = None, *, err: bool = False) -> 
 
 def print_page(page: Page) -> None:
     """Print a page: in colour if standard output is a terminal and NO_COLOR is not set."""
-    from quorate.output.render import plain_lines, print_coloured
+    from quorate.output.render import plain_lines, print_colored
 
     if sys.stdout.isatty() and not os.environ.get("NO_COLOR"):
-        print_coloured(page)
+        print_colored(page)
     else:
         for line in plain_lines(page):
             say(line)

@@ -59,9 +59,9 @@ class Action(LocalValue):
     method: str = "POST"
     ends_object: bool = False
     """True if the action deletes the object."""
-    is_final: bool = False
+    is_irreversible: bool = False
     """True if the action is irreversible, so the user must type the object's name to confirm."""
-    is_done_by_node: bool = False
+    runs_on_named_node: bool = False
     """True if only the named node can execute the action."""
     override: str = ""
     """The CLI option that forces the action although something forbids it."""
@@ -75,7 +75,7 @@ class Action(LocalValue):
     """The menu label, if it is not simply the title without the name."""
 
     @property
-    def menu(self) -> str:
+    def menu_label(self) -> str:
         """Return the label in the object's menu."""
         return self.short or self.title.replace(" {}", "").removesuffix(" of")
 
@@ -139,7 +139,7 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
         options=lambda _: ("--accept-loss",),
         command="start",
         route="start",
-        is_final=True,
+        is_irreversible=True,
         is_in_menus=False,
     ),
     ("groups", "stop"): Action(
@@ -161,7 +161,7 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
         role="administrator",
         waits=False,
         ends_object=True,
-        is_final=True,
+        is_irreversible=True,
     ),
     ("nodes", "drain"): Action(
         "Drain {}",
@@ -190,10 +190,12 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
     ("nodes", "maintenance"): _maintenance("this node"),
     ("nodes", "end-maintenance"): _end_of_maintenance("this node"),
     ("nodes", "stop"): Action(
-        "Stop {}", "The node moves its groups away and leaves the cluster until it starts again.", is_done_by_node=True
+        "Stop {}",
+        "The node moves its groups away and leaves the cluster until it starts again.",
+        runs_on_named_node=True,
     ),
     ("nodes", "restart"): Action(
-        "Restart {}", "The node moves its groups away, stops, and starts again.", is_done_by_node=True
+        "Restart {}", "The node moves its groups away, stops, and starts again.", runs_on_named_node=True
     ),
     ("nodes", "clear-quarantine"): Action(
         "End the quarantine of {}",
@@ -208,14 +210,14 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
         body=lambda form: {"name": form.get("object", "")},
         short="Confirm that it is off",
         waits=False,
-        is_final=True,
+        is_irreversible=True,
     ),
     ("nodes", "fence"): Action(
         "Fence {}",
         "Its fence device powers off the node immediately, as in a power loss. For a planned stop, use Stop.",
         role="administrator",
         waits=False,
-        is_final=True,
+        is_irreversible=True,
     ),
     ("nodes", "evict"): Action(
         "Evict {}",
@@ -224,7 +226,7 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
         override="--force",
         role="administrator",
         ends_object=True,
-        is_final=True,
+        is_irreversible=True,
     ),
     ("resources", "start"): Action(
         "Start {}", override="--ignore-locked", override_query=_IGNORE_LOCKED, opposite="stop"
@@ -260,12 +262,14 @@ ACTIONS: Final[Mapping[tuple[Kind, str], Action]] = {
 }
 
 
-def acts_of(kind: Kind) -> tuple[tuple[str, str], ...]:
+def menu_actions(kind: Kind) -> tuple[tuple[str, str], ...]:
     """Return the verb and menu label of each action on this kind of object."""
-    return tuple((verb, action.menu) for (own, verb), action in ACTIONS.items() if own == kind and action.is_in_menus)
+    return tuple(
+        (verb, action.menu_label) for (own, verb), action in ACTIONS.items() if own == kind and action.is_in_menus
+    )
 
 
-def path_of_act(kind: Kind, name: str, verb: str) -> tuple[str, ...]:
+def action_path(kind: Kind, name: str, verb: str) -> tuple[str, ...]:
     """Return the segments of the action's API path, after `/v1`."""
     action = ACTIONS[kind, verb]
     return (kind, name) if action.method == "DELETE" else (kind, name, action.route or verb)

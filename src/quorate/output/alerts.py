@@ -43,13 +43,13 @@ def alerts_page(found: AlertList) -> Page:
     if not found.alerts:
         return Page((Section(sentences=("there were no alerts yet",)),))
     rows = tuple(
-        (plain_time(one.began_at), plain_time(one.ended_at) or "-", one.severity, one.what, told(one) or "-")
+        (plain_time(one.began_at), plain_time(one.ended_at) or "-", one.severity, one.what, deliveries_text(one) or "-")
         for one in found.alerts
     )
     return Page((Section(table=Table(("began (UTC)", "ended", "severity", "alert", "receivers"), rows)),))
 
 
-def told(alert: AlertView) -> str:
+def deliveries_text(alert: AlertView) -> str:
     """List the receivers of an alert, marking those that were not reached."""
     words = {"sent": "", "waiting": " (not reached yet)", "given_up": " (not reached)"}
     return ", ".join(f"{one.receiver}{words[one.result]}" for one in alert.deliveries)

@@ -13,7 +13,12 @@ def availability_page(found: AvailabilityList) -> Page:
     if not found.groups:
         return Page((Section(sentences=(f"nothing is recorded for {found.month}",)),))
     rows = tuple(
-        (one.group, percent(one), duration(one.interrupted_s), "; ".join(map(_interruptions, one.interruptions)) or "-")
+        (
+            one.group,
+            uptime_text(one),
+            duration_text(one.interrupted_s),
+            "; ".join(map(_interruptions, one.interruptions)) or "-",
+        )
         for one in found.groups
     )
     return Page(
@@ -21,14 +26,14 @@ def availability_page(found: AvailabilityList) -> Page:
     )
 
 
-def percent(one: GroupAvailabilityView) -> str:
+def uptime_text(one: GroupAvailabilityView) -> str:
     """Format the uptime as a percentage with two decimals. Rounded down, so 100.00 % means no downtime at all."""
     if one.available is not None and not one.interrupted_s and one.expected_s < HOUR_S:
         return "no downtime yet"  # too early for a figure
     return "-" if one.available is None else f"{round(one.available * 1e6) // 100 / 100:.2f} %"
 
 
-def duration(total_s: float) -> str:
+def duration_text(total_s: float) -> str:
     """Format a duration in a suitable unit."""
     for unit, length_s in (("days", 172_800), ("h", 7200), ("min", 120)):
         if total_s >= length_s:
@@ -37,12 +42,12 @@ def duration(total_s: float) -> str:
 
 
 def _interruptions(one: InterruptionsView) -> str:
-    return f"{readable(one.cause)}: {total(one)}"
+    return f"{readable(one.cause)}: {downtime_text(one)}"
 
 
-def total(one: InterruptionsView) -> str:
+def downtime_text(one: InterruptionsView) -> str:
     """Format the total downtime from one cause."""
-    text = duration(one.total_s)
+    text = duration_text(one.total_s)
     if one.number > 1:
-        text += f" ({pluralize(one.number, 'time')}, at most {duration(one.longest_s)})"
+        text += f" ({pluralize(one.number, 'time')}, at most {duration_text(one.longest_s)})"
     return text if one.counts else f"{text}, not counted"

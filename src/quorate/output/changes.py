@@ -73,7 +73,7 @@ _VERBS: Final = {
 }
 
 
-def _done(record: AuditRecord) -> str:
+def _action_text(record: AuditRecord) -> str:
     """Describe an audit record's action, such as `moved web`."""
     verb, name = _VERBS.get(record.verb.replace("-", " "), f"{record.verb}:"), record.object_name or record.kind
     if record.kind == "several":  # such as `group/web`
@@ -86,7 +86,7 @@ def _done(record: AuditRecord) -> str:
 def change_line(clock: Clock, change: PastChange) -> ChangeLine:
     """Format a past change as a one-line entry."""
     record = change.record
-    what = f"{record.author or 'The cluster'} {_done(record)}"
+    what = f"{record.author or 'The cluster'} {_action_text(record)}"
     if record.verb == "join":
         what = f"{record.object_name} joined the cluster"
     if record.objects:  # a batch of changes has a title, such as `Create shop`
@@ -96,7 +96,7 @@ def change_line(clock: Clock, change: PastChange) -> ChangeLine:
     return ChangeLine(clock.when(record.at), what, more or record.detail, f"/changes/{change.revision}")
 
 
-def taken_offline(clock: Clock, changes: PastChanges, group: str) -> str:
+def taken_offline_text(clock: Clock, changes: PastChanges, group: str) -> str:
     """Return who took a group offline and when, such as `taken offline by ann, 14:02`.
 
     Return "" if the changes do not show it, or if the group was brought online later.

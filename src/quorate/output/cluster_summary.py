@@ -17,9 +17,9 @@ from quorate.schema.objects import ClusterStatus, GroupView, WhoAmI
 from quorate.schema.previews import Forecast, LossView
 
 LATE_S: Final = 3.0
-OLD_S: Final = 10.0
+STALE_S: Final = 10.0
 """The age from which a page warns that its data is stale."""
-START_S: Final = 10.0
+START_GRACE_S: Final = 10.0
 """A group's new owner reports within this time that it is starting the group."""
 MAX_DOTS: Final = 9
 """With more voters, numbers replace the dots."""
@@ -61,7 +61,7 @@ class ClusterSummary(LocalValue):
     def is_old(self) -> bool:
         """Return True if the node has no majority, so the page's data is stale."""
         # Without a majority, lost voters are not recorded, but the cache ages.
-        timeout_s = LATE_S if self.me.lease_over else OLD_S
+        timeout_s = LATE_S if self.me.lease_over else STALE_S
         return self.age_s >= timeout_s or len(self.status.store.voters_up) < self.status.store.majority
 
     @property
@@ -74,26 +74,28 @@ class ClusterSummary(LocalValue):
     @property
     def missing(self) -> int:
         """Return how many groups should be online but are not."""
-        return sum(not is_under_way(group) for group in unserved(self.status))
+        return sum(not is_in_transition(group) for group in unserved_groups(self.status))
 
     @property
     def answers(self) -> tuple[Indicator, ...]:
         """Return the three status indicators, plus one for failed checks."""
-        risks = at_risk(self.forecast), failed_checks(self.status)
-        return tuple(filter(None, (served(self.status), *risks, newest(self.incidents, self.clock))))
+        risks = risk_indicator(self.forecast), checks_indicator(self.status)
+        return tuple(
+            filter(None, (served_indicator(self.status), *risks, incident_indicator(self.incidents, self.clock)))
+        )
 
 
 def summarize(
     status: ClusterStatus, me: WhoAmI, forecast: Forecast, incidents: IncidentList, clock: Clock
 ) -> ClusterSummary:
     """Return the summary of the cluster for a page."""
-    shown = replace(status, groups=tuple(as_shown(group, clock) for group in status.groups))
+    shown = replace(status, groups=tuple(for_display(group, clock) for group in status.groups))
     return ClusterSummary(shown, me, forecast, incidents.incidents, clock)
 
 
-def as_shown(group: GroupView, clock: Clock) -> GroupView:
+def for_display(group: GroupView, clock: Clock) -> GroupView:
     """Return the group for display. If its new owner has not reported yet, it is shown as starting."""
-    is_new = group.state == "offline" and group.desired_state == "online" and clock.age_s(group.since) < START_S
+    is_new = group.state == "offline" and group.desired_state == "online" and clock.age_s(group.since) < START_GRACE_S
     return replace(group, state="starting") if is_new else group
 
 
@@ -102,24 +104,24 @@ def is_served(group: GroupView) -> bool:
     return group.desired_state == "offline" or group.state == "online"
 
 
-def is_under_way(group: GroupView) -> bool:
+def is_in_transition(group: GroupView) -> bool:
     """Return True if the group is starting or stopping, so it should soon be served again."""
     return group.state in {"starting", "stopping"}
 
 
-def unserved(status: ClusterStatus) -> list[GroupView]:
+def unserved_groups(status: ClusterStatus) -> list[GroupView]:
     """Return the groups that should be online but are not."""
     return [group for group in status.groups if not is_served(group)]
 
 
-def served(status: ClusterStatus) -> Indicator:
+def served_indicator(status: ClusterStatus) -> Indicator:
     """Return the indicator for whether all groups are served."""
-    if not (missing := unserved(status)):
+    if not (missing := unserved_groups(status)):
         for group in status.groups:
             if group.replication is not None and group.replication.commits_wait:
                 return Indicator("fail", "has commits that wait for replicas", f"/groups/{group.name}", group.name)
         return Indicator("on", "All served" if status.groups else "No groups yet", "/groups")
-    failed = [group for group in missing if not is_under_way(group)]
+    failed = [group for group in missing if not is_in_transition(group)]
     sign, words = ("fail", "not served") if failed else ("half", "starting or stopping")
     shown = failed or missing
     if len(shown) == 1:
@@ -127,7 +129,7 @@ def served(status: ClusterStatus) -> Indicator:
     return Indicator(sign, f"{len(shown)} groups are {words}", "/groups?show=unserved")
 
 
-def stranded(forecast: Forecast) -> dict[str, list[str]]:
+def without_failover_target(forecast: Forecast) -> dict[str, list[str]]:
     """Map each group without a failover target to the nodes whose loss would take it offline."""
     found: dict[str, list[str]] = {}
     for loss in node_losses(forecast):
@@ -137,10 +139,10 @@ def stranded(forecast: Forecast) -> dict[str, list[str]]:
     return found
 
 
-def endangered(summary: ClusterSummary) -> set[str]:
+def groups_at_risk(summary: ClusterSummary) -> set[str]:
     """Return the groups that one node failure would stop, including by loss of the majority."""
     online = (group.name for group in summary.status.groups if group.state == "online")
-    return {*stranded(summary.forecast), *(online if fatal_losses(summary.forecast) else ())}
+    return {*without_failover_target(summary.forecast), *(online if fatal_losses(summary.forecast) else ())}
 
 
 def next_owners(forecast: Forecast) -> dict[str, str]:
@@ -163,11 +165,11 @@ def fatal_losses(forecast: Forecast) -> list[str]:
     return [loss.lost for loss in node_losses(forecast) if not loss.keeps_majority]
 
 
-def at_risk(forecast: Forecast) -> Indicator | None:
+def risk_indicator(forecast: Forecast) -> Indicator | None:
     """Return the indicator for the effect of the next node failure, or None if nothing is at risk."""
     if fatal := fatal_losses(forecast):
         return Indicator("risk", f"The loss of {join_names(fatal, 'or')} would stop the whole cluster", "/quorum")
-    groups = stranded(forecast)
+    groups = without_failover_target(forecast)
     if not groups:
         return None
     name, nodes = next(iter(groups.items()))
@@ -178,7 +180,7 @@ def at_risk(forecast: Forecast) -> Indicator | None:
     return Indicator("risk", f"{len(groups)} groups have no failover target", "/groups?show=at-risk")
 
 
-def failed_checks(status: ClusterStatus) -> Indicator | None:
+def checks_indicator(status: ClusterStatus) -> Indicator | None:
     """Return the indicator for checks that fail on some node, or None if there are none."""
     found = [problem.what.partition(": ")[0] for problem in status.problems if problem.code == "check_fails"]
     if not found:
@@ -186,7 +188,7 @@ def failed_checks(status: ClusterStatus) -> Indicator | None:
     return Indicator("risk", capitalized(found[0]) if len(found) == 1 else f"{len(found)} checks have failed", "/nodes")
 
 
-def newest(incidents: tuple[IncidentLine, ...], clock: Clock) -> Indicator | None:
+def incident_indicator(incidents: tuple[IncidentLine, ...], clock: Clock) -> Indicator | None:
     """Return the indicator for the latest incident, or None if there is none."""
     if not incidents:
         return None

@@ -10,7 +10,7 @@ MAX_ROWS = 8
 """With more nodes than this, nodes in the same state share a row."""
 
 
-def place_of(group: GroupView) -> str:
+def location_text(group: GroupView) -> str:
     """Return where a group runs: its owner, both nodes of a move, or the number of nodes with an instance."""
     if group.copies is not None:
         return group.copies.place if group.desired_state == "online" or group.copies.working else ""

@@ -16,7 +16,7 @@ from quorate.schema.dependencies import DependencyView, GroupDependencies
 
 _FAILED: Final = 'fillcolor="#fce8e6", color="#b3261e", penwidth=2.4'
 _CHANGING: Final = 'fillcolor="#e8f0fe", color="#1a56b0", style="rounded,filled,dashed"'
-_LOOKS: Final[Mapping[ShownResourceState, str]] = {
+_STYLES: Final[Mapping[ShownResourceState, str]] = {
     "online": 'fillcolor="#e6f4ea", color="#1e7a3c"',
     "offline": 'fillcolor="#f1f3f4", color="#5f6368", style="rounded,filled,dotted"',
     "failed": _FAILED,
@@ -46,9 +46,9 @@ def dependency_graph(found: GroupDependencies, about: str = "") -> str:
     for name, one in shown.items():
         emphasis = ", peripheries=2" if name == about else ""
         statements.append(
-            f"{_quoted(name)} [label={_quoted(name, readable(one.state))}, {_LOOKS[one.state]}{emphasis}]"
+            f"{_quoted(name)} [label={_quoted(name, readable(one.state))}, {_STYLES[one.state]}{emphasis}]"
         )
-    statements += [statement for one in shown.values() for statement in _lines(one, shown)]
+    statements += [statement for one in shown.values() for statement in _edges(one, shown)]
     return "digraph dependencies {\n" + "".join(f"  {statement}\n" for statement in statements) + "}\n"
 
 
@@ -67,7 +67,7 @@ def _connected(members: Mapping[str, DependencyView], about: str) -> dict[str, D
     return {name: one for name, one in members.items() if name in kept}
 
 
-def _lines(one: DependencyView, shown: Mapping[str, DependencyView]) -> Iterator[str]:
+def _edges(one: DependencyView, shown: Mapping[str, DependencyView]) -> Iterator[str]:
     """Yield a resource's outgoing edges. Multi-line ids keep *and* and *or* nodes distinct from resources."""
     resource = needs_all = _quoted(one.resource)
     if len(one.parts) > 1:

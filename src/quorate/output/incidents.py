@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model.incident import PhaseDurations
 from quorate.model.shown_text import pluralize, readable
-from quorate.output.page import Page, Section, Table, rest_of_list
+from quorate.output.page import Page, Section, Table, truncation_note
 from quorate.output.times import plain_time
 from quorate.schema.incidents import IncidentLine, IncidentList, IncidentView
 
@@ -45,7 +45,7 @@ def incident_list_page(found: IncidentList) -> Page:
         return Page((Section(sentences=("no incident is recorded",)),))
     rows = tuple((one.id, plain_time(one.at), ", ".join(one.nodes), one.sentence) for one in found.incidents)
     table = Table(("id", "began (UTC)", "nodes", "what happened"), rows)
-    return Page((Section(table=table), *rest_of_list(len(rows), found.total, "incident")))
+    return Page((Section(table=table), *truncation_note(len(rows), found.total, "incident")))
 
 
 def incident_page(found: IncidentView) -> Page:

@@ -31,6 +31,6 @@ class Page(LocalValue):
     sections: tuple[Section, ...] = field(default=())
 
 
-def rest_of_list(shown: int, total: int, noun: str) -> tuple[Section, ...]:
+def truncation_note(shown: int, total: int, noun: str) -> tuple[Section, ...]:
     """Return a sentence with the total length of a list, if only part of it is shown."""
     return (Section(sentences=(f"{shown} of {pluralize(total, noun)} are shown",)),) if shown < total else ()

@@ -22,6 +22,6 @@ def value_text(value: PropertyValue) -> str:
             return str(value)
 
 
-def entries_of(text: str) -> list[str]:
+def split_list(text: str) -> list[str]:
     """Split a comma-separated list, as typed by the user or formatted by `value_text`."""
     return [entry.replace("\\,", ",") for entry in re.split(r"(?<!\\),", text)]

@@ -42,7 +42,7 @@ def plain_lines(page: Page) -> list[str]:
     return [printable_text(line) for line in lines]
 
 
-def coloured_text(page: Page, width: int) -> str:
+def colored_text(page: Page, width: int) -> str:
     """Return a page as colored text for a terminal with `width` columns."""
     from rich.console import Console
 
@@ -51,7 +51,7 @@ def coloured_text(page: Page, width: int) -> str:
     console = Console(
         file=text, width=width, force_terminal=True, color_system="standard", highlight=False, _environ={}
     )
-    print_coloured(page, console)
+    print_colored(page, console)
     return text.getvalue()
 
 
@@ -74,7 +74,7 @@ def _table_lines(table: Table) -> list[str]:
     return ["  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip() for row in rows]
 
 
-def print_coloured(page: Page, console: Console | None = None) -> None:
+def print_colored(page: Page, console: Console | None = None) -> None:
     """Print a page in color to `console`, by default to standard output."""
     from rich import box
     from rich.console import Console

@@ -17,7 +17,7 @@ from quorate.schema.groups import NewGroup
 from quorate.schema.resources import NewResource
 
 Answers = Mapping[str, str]
-NODE: Final = "node:"
+NODE_PREFIX: Final = "node:"
 """Name prefix of the fields that hold each node's role for the service."""
 
 
@@ -58,7 +58,7 @@ _ADDRESS: Final = Question(
     is_optional=True,
     option="--address",
 )
-_WAYS: Final = (("", "automatic"), ("routed", "by routes, such as those of BGP"))
+_MODES: Final = (("", "automatic"), ("routed", "by routes, such as those of BGP"))
 _CLOUDS: Final = (
     ("", "none"),
     ("aws-route", "AWS: routes of a VPC"),
@@ -73,7 +73,7 @@ _ROUTING: Final = tuple(
             "way",
             "Traffic arrives",
             "automatic: by ARP, unless there is a probe port or a cloud",
-            values=_WAYS,
+            values=_MODES,
             option="--mode",
         ),
         Question("probe_port", "Probe port", "for a load balancer, such as 61000; empty: none", option="--probe-port"),
@@ -152,12 +152,12 @@ def _address(answers: Answers, needs: tuple[NewResource, ...] = ()) -> tuple[New
     """Return the service's virtual IP resource, or nothing if it has none."""
     address, _, prefix = answers.get("address", "").strip().partition("/")
     bits = int(prefix) if prefix.isascii() and prefix.isdigit() else prefix
-    way = answers.get("way") or ("routed" if answers.get("provider") or answers.get("probe_port") else "")
-    made = _resource(answers, "address", "ip_address", needs, {"address": address, "prefix_length": bits, "way": way})
+    mode = answers.get("way") or ("routed" if answers.get("provider") or answers.get("probe_port") else "")
+    made = _resource(answers, "address", "ip_address", needs, {"address": address, "prefix_length": bits, "way": mode})
     return (made,) if address else ()
 
 
-def _directors(answers: Answers, service: tuple[NewResource, ...]) -> tuple[NewResource, ...]:
+def _routing_resources(answers: Answers, service: tuple[NewResource, ...]) -> tuple[NewResource, ...]:
     """Return the resources that direct traffic to the service. Nothing depends on them, so they stop first."""
     address = tuple(one for one in service if one.name == "address")
     cloud: dict[str, PropertyValue] = {
@@ -183,7 +183,7 @@ def _with_routing(template: Template) -> Template:
 
     def resources(answers: Answers) -> tuple[NewResource, ...]:
         service = template.resources(answers)
-        return (*service, *_directors(answers, service))
+        return (*service, *_routing_resources(answers, service))
 
     return replace(template, questions=(*template.questions, *_ROUTING), resources=resources)
 
@@ -301,7 +301,7 @@ def _parameter_words(answers: Answers) -> list[str]:
         return text.split()
 
 
-def answer_problems(template: Template, answers: Answers) -> tuple[Problem, ...]:
+def validate_answers(template: Template, answers: Answers) -> tuple[Problem, ...]:
     """Return the problems that the cluster cannot detect: missing and malformed answers."""
     missing = [
         error("answer_missing", where=one.name)
@@ -446,21 +446,35 @@ def resources_of(answers: Answers) -> tuple[NewResource, ...]:
     """Return the resources of the chosen template. Answers for other templates are ignored."""
     template = template_of(answers)
     asked = {one.name for one in template.questions}
-    return template.resources({key: value for key, value in answers.items() if key in asked or key.startswith(NODE)})
+    return template.resources(
+        {key: value for key, value in answers.items() if key in asked or key.startswith(NODE_PREFIX)}
+    )
 
 
 def _possible_owners(answers: Answers) -> tuple[str, ...]:
     """Return the nodes that may run the service, or nothing if all may."""
-    return _nodes(answers) if any(key.startswith(NODE) and value == "never" for key, value in answers.items()) else ()
+    return (
+        _nodes(answers)
+        if any(key.startswith(NODE_PREFIX) and value == "never" for key, value in answers.items())
+        else ()
+    )
 
 
 def _nodes(answers: Answers) -> tuple[str, ...]:
     """Return the nodes that the answers name and do not exclude."""
-    return tuple(key.removeprefix(NODE) for key, value in answers.items() if key.startswith(NODE) and value != "never")
+    return tuple(
+        key.removeprefix(NODE_PREFIX)
+        for key, value in answers.items()
+        if key.startswith(NODE_PREFIX) and value != "never"
+    )
 
 
 def _preferred(answers: Answers) -> tuple[str, ...]:
-    return tuple(key.removeprefix(NODE) for key, value in answers.items() if key.startswith(NODE) and value == "first")
+    return tuple(
+        key.removeprefix(NODE_PREFIX)
+        for key, value in answers.items()
+        if key.startswith(NODE_PREFIX) and value == "first"
+    )
 
 
 def changes_of(answers: Answers, resources: tuple[NewResource, ...]) -> tuple[ChangeRequest, ...]:
@@ -478,7 +492,7 @@ def changes_of(answers: Answers, resources: tuple[NewResource, ...]) -> tuple[Ch
     return tuple(changes)
 
 
-def command_of(answers: Answers) -> str:
+def equivalent_command(answers: Answers) -> str:
     """Return the equivalent CLI command, with a file name in place of each secret."""
     name, template = answers.get("name", ""), template_of(answers)
     argv = ["quorate", "add", name] if resources_of(answers) else ["quorate", "group", "create", name]
@@ -501,7 +515,7 @@ def command_of(answers: Answers) -> str:
     return " && ".join(shlex.join(command) for command in (lease, argv) if command)
 
 
-def file_of(answers: Answers) -> str:
+def equivalent_file(answers: Answers) -> str:
     """Return a configuration file for `quorate apply` that creates the same service."""
     from quorate.wire.configuration_file import write_file  # its library costs memory, and only the wizard needs it
 

@@ -6,11 +6,11 @@ from quorate.model.resources.workload import GroupState, ShownResourceState
 from quorate.model.shown_text import readable
 from quorate.schema.objects import DesiredState, NodeView
 
-Sign = tuple[str, str]
+Badge = tuple[str, str]
 """An icon's name, and the label that says the same."""
 
 
-def sign_of_group(state: GroupState, desired: DesiredState, *, at_risk: bool = False, is_old: bool = False) -> Sign:
+def group_badge(state: GroupState, desired: DesiredState, *, at_risk: bool = False, is_old: bool = False) -> Badge:
     """Return the badge for a group's state. `at_risk` means that one node failure would take it offline."""
     if is_old and state != "suspended":  # a node knows this state without the store
         return "old", f"was {readable(state)}"
@@ -33,7 +33,7 @@ def sign_of_group(state: GroupState, desired: DesiredState, *, at_risk: bool = F
             return "fail", "failed"
 
 
-def sign_of_resource(state: ShownResourceState, desired: DesiredState) -> Sign:
+def resource_badge(state: ShownResourceState, desired: DesiredState) -> Badge:
     """Return the badge for a resource's state."""
     match state:
         case "online":
@@ -52,7 +52,7 @@ def sign_of_resource(state: ShownResourceState, desired: DesiredState) -> Sign:
             return "fail", "does not stop"
 
 
-def sign_of_node(node: NodeView) -> Sign:
+def node_badge(node: NodeView) -> Badge:
     """Return the badge for a node's state."""
     match node.state:
         case "up":

@@ -30,7 +30,7 @@ class Clock:
 
     def when(self, at: str) -> str:
         """Format a timestamp: today's as 02:05, the last week's as Tue 22:41, an older one as 21 Nov."""
-        found = self._read(at)
+        found = self._parse(at)
         if found is None:
             return at
         days = (self.now.date() - found.date()).days
@@ -42,7 +42,7 @@ class Clock:
 
     def ago(self, at: str) -> str:
         """Format a timestamp relative to now, such as 59 minutes ago."""
-        found = self._read(at)
+        found = self._parse(at)
         if found is None:
             return at
         seconds = (self.now - found).total_seconds()
@@ -53,10 +53,10 @@ class Clock:
 
     def age_s(self, at: str) -> float:
         """Return a timestamp's age in seconds, or infinity if it cannot be parsed."""
-        found = self._read(at)
+        found = self._parse(at)
         return (self.now - found).total_seconds() if found is not None else math.inf
 
-    def _read(self, at: str) -> dt.datetime | None:
+    def _parse(self, at: str) -> dt.datetime | None:
         try:
             return dt.datetime.fromisoformat(at).astimezone(self._zone)
         except ValueError:

@@ -12,12 +12,12 @@ from quorate.model.quorum.configuration import LIGHT_KINDS
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.shown_text import pluralize, readable, seconds, times
 from quorate.output.alerts import alert_test_page, alerts_page, receiver_page, receivers_page
-from quorate.output.copies import instances_section, place_of
+from quorate.output.copies import instances_section, location_text
 from quorate.output.explain import group_page, node_page, resource_page
 from quorate.output.forecast import forecast_page, preview_page
 from quorate.output.incidents import incident_list_page, incident_page
 from quorate.output.networks import interface_page, interface_table, matrix_page, network_page, network_table
-from quorate.output.page import Page, Section, Table, rest_of_list
+from quorate.output.page import Page, Section, Table, truncation_note
 from quorate.output.property_value import value_text
 from quorate.output.replicas import replicas_section, replicas_summary
 from quorate.output.status import cluster_details, is_outdated, status_headline
@@ -57,14 +57,14 @@ from quorate.schema.users import SessionList, UserList
 V = TypeVar("V", bound=Value)
 
 
-class NoPage(TypeError):
+class UnsupportedView(TypeError):
     """Raised if there is no page format for this type of view."""
 
 
 def page_of(value: Value) -> Page:
-    """Return the page for a view. Raise NoPage if its type has none."""
+    """Return the page for a view. Raise UnsupportedView if its type has none."""
     if type(value) not in _PAGES:
-        raise NoPage(type(value).__name__)
+        raise UnsupportedView(type(value).__name__)
     return _PAGES[type(value)](value)
 
 
@@ -73,12 +73,12 @@ def _table_page(table: Table) -> Page:
 
 
 def _group_list(value: GroupList) -> Page:
-    return Page((Section(table=_groups(value.groups)), *rest_of_list(len(value.groups), value.total, "group")))
+    return Page((Section(table=_groups(value.groups)), *truncation_note(len(value.groups), value.total, "group")))
 
 
 def _resource_list(value: ResourceList) -> Page:
     table = _resources(value.resources, with_group=True)
-    return Page((Section(table=table), *rest_of_list(len(value.resources), value.total, "resource")))
+    return Page((Section(table=table), *truncation_note(len(value.resources), value.total, "resource")))
 
 
 def _checks(value: CheckList | CheckView) -> Page:
@@ -272,7 +272,7 @@ def _nodes(nodes: tuple[NodeView, ...]) -> Table:
 
 def _groups(groups: tuple[GroupView, ...]) -> Table:
     def owner(group: GroupView) -> str:
-        return place_of(group) or "-"
+        return location_text(group) or "-"
 
     def differing(group: GroupView) -> str:
         """Return the resources whose state the group's state does not imply."""

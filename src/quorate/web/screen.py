@@ -8,7 +8,7 @@ import datetime as dt
 from starlette.responses import HTMLResponse, Response
 
 from quorate.model.shown_text import capitalized, join_names, readable, seconds
-from quorate.output.actions import acts_of
+from quorate.output.actions import menu_actions
 from quorate.output.cluster_summary import MAX_DOTS, ClusterSummary, summarize
 from quorate.output.replicas import backups_text
 from quorate.output.times import Clock, month_name
@@ -43,7 +43,7 @@ class Screen:
             tree=drawing.tree,
             course=drawing.course,
             remedy_of=remedy_of,
-            acts_of=acts_of,
+            acts_of=menu_actions,
             MOST_DOTS=MAX_DOTS,
         )
 

@@ -15,14 +15,14 @@ from starlette.responses import Response
 from quorate.model.problems import Problem, error, has_errors
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.output.service_templates import (
-    NODE,
+    NODE_PREFIX,
     TEMPLATES,
-    answer_problems,
     changes_of,
-    command_of,
-    file_of,
+    equivalent_command,
+    equivalent_file,
     resources_of,
     template_of,
+    validate_answers,
 )
 from quorate.schema.can_run import CanRunResponse
 from quorate.schema.changes import SeveralChanges
@@ -56,12 +56,12 @@ class Wizards:
         nodes = tuple(node.name for node in summary.status.nodes)
         answers = _with_exclusions(answers, nodes)
         step, template = _step(answers), template_of(answers)
-        has_node = any(answers.get(NODE + node) != "never" for node in nodes)
+        has_node = any(answers.get(NODE_PREFIX + node) != "never" for node in nodes)
         if not has_node:
             step = min(step, 3)  # the last step must not ignore that all nodes are excluded
         if step == len(STEPS):
             asked = () if answers.get("do") == "it" else resources_of(answers)
-            chosen = [node for node in nodes if answers.get(NODE + node) != "never"]
+            chosen = [node for node in nodes if answers.get(NODE_PREFIX + node) != "never"]
             note = (await self._preflight(session, asked)).still_open(chosen)
             warnings, _ = await self._check(session, {**answers, "lease_ms": ""})
             leases = summary.status.lease_choices if any(one.code == "lease_not_chosen" for one in warnings) else ()
@@ -75,7 +75,7 @@ class Wizards:
         if step == 2 and not answers.get("name"):
             problems = ()  # the first field has not been filled in yet
         elif step > 1:
-            problems = (*answer_problems(template, answers), *problems)
+            problems = (*validate_answers(template, answers), *problems)
         names = {question.name for question in template.questions}
         at_field = {one.where.rpartition(".")[2]: one for one in reversed(problems)}  # the first problem wins
         if step == 3 and has_errors(one for one in problems if not OWNERS.intersection(one.where.split("."))):
@@ -95,7 +95,7 @@ class Wizards:
             answers=answers,
             kept=_kept(answers, names if step == 2 else set()),
             nodes=nodes,
-            node_prefix=NODE,
+            node_prefix=NODE_PREFIX,
             at_field=at_field,
             is_routed=any(answers.get(one.name) for one in template.questions if one.is_routing),
             findings=findings,
@@ -109,8 +109,8 @@ class Wizards:
                 (order[one.name], order[need]) for one in resources for need in order if f"[{need}]" in one.depends_on
             ),
             starts_on=next((one.target for one in preview.steps if one.what == "place"), "") if preview else "",
-            commands=(command_of(answers),) if answers.get("name") else (),
-            file=file_of(answers) if answers.get("name") else "",
+            commands=(equivalent_command(answers),) if answers.get("name") else (),
+            file=equivalent_file(answers) if answers.get("name") else "",
         )
         # The Back button can only redisplay the response to a form if the browser may cache it. But a page with a
         # password must never be cached.
@@ -183,10 +183,10 @@ def _step(answers: Mapping[str, str]) -> int:
 def _with_exclusions(answers: Mapping[str, str], nodes: Iterable[str]) -> Mapping[str, str]:
     """Return the answers with the excluded nodes applied. This also answers step 3."""
     if not answers.get("exclude"):  # a replicated disk names its nodes even if none is excluded
-        return {**{NODE + node: "" for node in nodes if answers.get("replicated")}, **answers}
+        return {**{NODE_PREFIX + node: "" for node in nodes if answers.get("replicated")}, **answers}
     excluded = answers["exclude"].split(",")
-    chosen = {f"{NODE}{node}": answers.get(f"{NODE}{node}", "") for node in nodes}
-    return {**answers, **chosen, **{f"{NODE}{node}": "never" for node in excluded}}
+    chosen = {f"{NODE_PREFIX}{node}": answers.get(f"{NODE_PREFIX}{node}", "") for node in nodes}
+    return {**answers, **chosen, **{f"{NODE_PREFIX}{node}": "never" for node in excluded}}
 
 
 def _last_step(answers: Mapping[str, str], note: str, leases: tuple[LeaseChoice, ...]) -> Dialog:
@@ -200,7 +200,7 @@ def _last_step(answers: Mapping[str, str], note: str, leases: tuple[LeaseChoice,
         path="/v1/changes",
         here=SERVICE,
         back=f"/groups/{quote(name)}",
-        command=command_of(answers),
+        command=equivalent_command(answers),
         section="groups",
         body=SeveralChanges(changes=changes_of(answers, resources_of(answers)), title=f"Create {name}"),
         kept={**_kept(answers, {"start", "lease_ms"}), "step": str(len(STEPS))},

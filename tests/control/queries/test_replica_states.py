@@ -15,7 +15,7 @@ from quorate.model import keys
 from quorate.model.drills import Drill
 from quorate.model.membership import MemberRecord
 from quorate.model.resources.replication import Lag
-from quorate.output.cluster_summary import served
+from quorate.output.cluster_summary import served_indicator
 from quorate.output.render import plain_lines
 from quorate.output.views import page_of
 
@@ -119,9 +119,9 @@ async def test_drill_may_not_kill_a_node_without_which_commits_would_wait(world:
 
 async def test_console_does_not_say_that_all_is_served_while_commits_wait(world: NodeInMemory) -> None:
     database = await DatabaseGroup(world).start(required_standbys=1)
-    assert served(cluster_status(world)).words == "All served"
+    assert served_indicator(cluster_status(world)).words == "All served"
     await database.reports(1, followers=())
-    assert served(cluster_status(world)).words == "has commits that wait for replicas"
+    assert served_indicator(cluster_status(world)).words == "has commits that wait for replicas"
 
 
 async def test_what_if_counts_no_stalled_replica_after_the_loss_of_the_primary(world: NodeInMemory) -> None:

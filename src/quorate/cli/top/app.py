@@ -23,7 +23,14 @@ from quorate.model.problems import Refused
 from quorate.model.shown_text import pluralize, printable_text
 from quorate.output.actions import ACTIONS, Kind
 from quorate.output.changes import latest_lines
-from quorate.output.cluster_summary import ClusterSummary, Indicator, at_risk, failed_checks, newest, served
+from quorate.output.cluster_summary import (
+    ClusterSummary,
+    Indicator,
+    checks_indicator,
+    incident_indicator,
+    risk_indicator,
+    served_indicator,
+)
 from quorate.output.render import plain_lines
 from quorate.output.views import page_of
 from quorate.runtime.overriding import override
@@ -172,12 +179,12 @@ class Top(App[None]):
     def _answers(self, summary: ClusterSummary) -> Content:
         """Return the three answers: is everything served, what is at risk, what changed last."""
         calm = Indicator("off", "Nothing else at risk") if summary.missing else Indicator("on", "Nothing at risk")
-        risk = at_risk(summary.forecast) or calm
+        risk = risk_indicator(summary.forecast) or calm
         if self._feed.forecast is None:
             risk = Indicator("half", "Looking for risks…")
-        last = newest(summary.incidents, summary.clock) or Indicator("on", "No failures yet")
+        last = incident_indicator(summary.incidents, summary.clock) or Indicator("on", "No failures yet")
         parts = list[Content]()
-        for one in (served(summary.status), failed_checks(summary.status) or risk, last):
+        for one in (served_indicator(summary.status), checks_indicator(summary.status) or risk, last):
             character, style = SIGNS["old" if summary.is_old else one.sign]
             words = printable_text(f"{one.name} {one.words}".strip())
             parts.append(Content.assemble((character, style), f" {words}"))

@@ -19,7 +19,7 @@ from quorate.cli.top.rows import SIGNS
 from quorate.client import AsyncCluster, CallFailed
 from quorate.model.problems import Problem, Refused
 from quorate.model.shown_text import printable_text
-from quorate.output.actions import ACTIONS, Consequences, Kind, command_line, consequences, path_of_act
+from quorate.output.actions import ACTIONS, Consequences, Kind, action_path, command_line, consequences
 from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeResponse
 
@@ -100,7 +100,7 @@ class ActionMenu(Dialog[str]):
                 *(
                     Option(Content(f"{action.title.replace('{}', self._object)}…"), verb)
                     for (kind, verb), action in ACTIONS.items()
-                    if kind == self._kind and not action.is_final  # this dialog does not ask for a name
+                    if kind == self._kind and not action.is_irreversible  # this dialog does not ask for a name
                 ),
                 compact=True,
             )
@@ -206,7 +206,7 @@ class ChangeDialog(Dialog[ChangeResponse | None]):
     async def _ask(self, form: dict[str, str], *, wait_s: float | None = None, **query: str) -> ChangeResponse:
         change = await self._cluster.change(
             self._action.method,
-            *path_of_act(self._kind, self._object, self._verb),
+            *action_path(self._kind, self._object, self._verb),
             body=self._action.body({**form, "object": self._object}),
             query=query,
             reason=form["reason"],

@@ -8,9 +8,9 @@ from typing import Final
 from quorate.model.base import LocalValue
 from quorate.model.shown_text import capitalized, join_names, pluralize, printable_text, readable
 from quorate.output.actions import Kind
-from quorate.output.cluster_summary import ClusterSummary, is_served, next_owners, node_losses, stranded
-from quorate.output.copies import place_of, runs_on
-from quorate.output.signs import Sign, sign_of_group, sign_of_node, sign_of_resource
+from quorate.output.cluster_summary import ClusterSummary, is_served, next_owners, node_losses, without_failover_target
+from quorate.output.copies import location_text, runs_on
+from quorate.output.signs import Badge, group_badge, node_badge, resource_badge
 from quorate.schema.objects import GroupView, NodeView, ResourceView
 
 SIGNS: Final = {
@@ -76,7 +76,7 @@ def rows_of(summary: ClusterSummary, place: Place, text: str) -> tuple[Row, ...]
     return tuple(shown)
 
 
-def shown_sign(sign: Sign) -> Cell:
+def shown_sign(sign: Badge) -> Cell:
     """Return a sign with its words."""
     character, style = SIGNS[sign[0]]
     return Cell(f"{character} {sign[1]}", style, is_quiet=sign[0] == "on")
@@ -87,9 +87,7 @@ def _heading(*words: str) -> Row:
 
 
 def _node(summary: ClusterSummary, node: NodeView) -> Row:
-    sign = (
-        ("old", f"was {readable(node.state)}") if summary.is_old and node.state != "suspended" else sign_of_node(node)
-    )
+    sign = ("old", f"was {readable(node.state)}") if summary.is_old and node.state != "suspended" else node_badge(node)
     cells = (
         Cell(printable_text(node.name)),
         shown_sign(sign),
@@ -115,7 +113,7 @@ def _outlook(summary: ClusterSummary, node: NodeView) -> str:
 
 
 def _groups(summary: ClusterSummary, groups: Iterable[GroupView]) -> tuple[Row, list[Row]]:
-    following, risky = next_owners(summary.forecast), stranded(summary.forecast)
+    following, risky = next_owners(summary.forecast), without_failover_target(summary.forecast)
     rows = [
         _group(summary, group, following.get(group.name, ""), risky.get(group.name, []))
         for group in sorted(groups, key=lambda group: group.name)
@@ -125,7 +123,7 @@ def _groups(summary: ClusterSummary, groups: Iterable[GroupView]) -> tuple[Row, 
 
 def _group(summary: ClusterSummary, group: GroupView, next_owner: str, fatal: list[str]) -> Row:
     changed_at = max((resource.changed_at for resource in group.resources), default="")
-    sign = sign_of_group(group.state, group.desired_state, at_risk=bool(fatal), is_old=summary.is_old)
+    sign = group_badge(group.state, group.desired_state, at_risk=bool(fatal), is_old=summary.is_old)
     if not is_served(group):
         more = f"{group.owner} has no lease" if group.state == "suspended" else printable_text(_problem(group))
         note = Cell(more, "$warning")
@@ -139,11 +137,11 @@ def _group(summary: ClusterSummary, group: GroupView, next_owner: str, fatal: li
     cells = (
         Cell(printable_text(group.name)),
         shown_sign(sign),
-        Cell(place_of(group)),
+        Cell(location_text(group)),
         Cell(summary.clock.when(changed_at) if changed_at else ""),
         note,
     )
-    place = f" on {group.owner or place_of(group)}" if place_of(group) else ""
+    place = f" on {group.owner or location_text(group)}" if location_text(group) else ""
     return Row(cells, "groups", group.name, _sentences(f"{group.name}: {sign[1]}{place}", more))
 
 
@@ -159,7 +157,7 @@ def _problem(group: GroupView) -> str:
 
 
 def _resource(summary: ClusterSummary, resource: ResourceView) -> Row:
-    sign = sign_of_resource(resource.state, resource.desired_state)
+    sign = resource_badge(resource.state, resource.desired_state)
     if summary.is_old:
         sign = "old", f"was {readable(resource.state)}"
     flags = (words or readable(flag) for flag, words in resource.flags.items())

@@ -8,7 +8,7 @@ from typing import Final
 
 from quorate.model.alerts import AlertMode, AlertSeverity
 from quorate.model.base import LocalValue, replace
-from quorate.output.alerts import target_of, told
+from quorate.output.alerts import deliveries_text, target_of
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.alerts import AlertList, AlertReceiverChange, AlertReceiverView, AlertView, NewAlertReceiver
 from quorate.web.pages.dialog import Dialog, Field, Form
@@ -65,7 +65,7 @@ def alerts_page(summary: ClusterSummary, receivers: Iterable[AlertReceiverView],
 
 def _row(summary: ClusterSummary, alert: AlertView) -> AlertRow:
     ended = summary.clock.when(alert.ended_at) if alert.ended_at else ""
-    return AlertRow(summary.clock.when(alert.began_at), alert.what, alert.next_step, ended, told(alert))
+    return AlertRow(summary.clock.when(alert.began_at), alert.what, alert.next_step, ended, deliveries_text(alert))
 
 
 def new_receiver_dialog(here: str, form: Form) -> Dialog:

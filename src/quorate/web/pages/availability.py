@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model.base import LocalValue
 from quorate.model.shown_text import capitalized, pluralize, readable
-from quorate.output.availability import duration, percent, total
+from quorate.output.availability import downtime_text, duration_text, uptime_text
 from quorate.schema.availability import AvailabilityList, GroupAvailabilityView
 from quorate.web.pages.long_lists import MAX_ROWS
 
@@ -56,8 +56,8 @@ def availability_page(found: AvailabilityList, now: str, text: str, after: str) 
 
 def group_month(one: GroupAvailabilityView) -> GroupMonth:
     """Format a group's availability in a month."""
-    causes = tuple((capitalized(readable(cause.cause)), total(cause)) for cause in one.interruptions)
-    return GroupMonth(one.group, percent(one), duration(one.interrupted_s), causes)
+    causes = tuple((capitalized(readable(cause.cause)), downtime_text(cause)) for cause in one.interruptions)
+    return GroupMonth(one.group, uptime_text(one), duration_text(one.interrupted_s), causes)
 
 
 def _neighbour(month: str, step: int) -> str:

@@ -13,7 +13,7 @@ from quorate.model.history import PastChangeView
 from quorate.model.problems import Problem
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.shown_text import pluralize
-from quorate.output.actions import ACTIONS, OVERRIDE, Action, Kind, command_line, path_of_act
+from quorate.output.actions import ACTIONS, OVERRIDE, Action, Kind, action_path, command_line
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.changes import ChangeRequest, SeveralChanges
 from quorate.schema.properties import ObjectPropertiesRequest, PropertyView, SetPropertiesRequest
@@ -127,7 +127,7 @@ def _act(here: str, kind: Kind, name: str, verb: str, action: Action, summary: C
         title=action.title,
         name=name,
         method=action.method,
-        path="/".join(("/v1", *(quote(part, safe="") for part in path_of_act(kind, name, verb)))),
+        path="/".join(("/v1", *(quote(part, safe="") for part in action_path(kind, name, verb)))),
         here=here,
         back=f"/{kind if kind != 'resources' else 'groups'}"
         if action.ends_object
@@ -142,10 +142,10 @@ def _act(here: str, kind: Kind, name: str, verb: str, action: Action, summary: C
         if kind == "nodes" and verb in NODE_STOP_VERBS
         else action.note,
         role=action.role,
-        typed_name=name if action.is_final else "",
+        typed_name=name if action.is_irreversible else "",
         ends_object=action.ends_object,
         undo=_undo(kind, name, verb, action, summary),
-        has_id=not action.is_done_by_node,
+        has_id=not action.runs_on_named_node,
         has_override=bool(action.override) and not form.get(OVERRIDE),
         loses=name if verb == "fence" else "",
     )
@@ -176,12 +176,12 @@ def several_dialog(here: str, verb: str, summary: ClusterSummary, form: Form) ->
     verb = "move" if is_back else verb
     action = ACTIONS.get(("groups", verb))
     nodes = tuple(form.get("to", "").split(",")) if is_back else (form.get("to", ""),) * len(names)
-    if not names or len(names) != len(nodes) or action is None or action.is_final:
+    if not names or len(names) != len(nodes) or action is None or action.is_irreversible:
         return None
     forms = {name: {**form, "object": name, "to": node} for name, node in zip(names, nodes, strict=True)}
     one = _act(here, "groups", names[0], verb, action, summary, form)
     requests = tuple(
-        ChangeRequest(path="/".join(("/v1", *path_of_act("groups", name, verb))), body=action.body(given))
+        ChangeRequest(path="/".join(("/v1", *action_path("groups", name, verb))), body=action.body(given))
         for name, given in forms.items()
     )
     title = f"{action.title} back" if is_back else action.title

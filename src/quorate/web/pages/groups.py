@@ -9,11 +9,11 @@ from typing import Final
 from quorate.model.base import LocalValue
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import NEVER_MS
-from quorate.output.changes import ChangeLine, latest_lines, taken_offline
-from quorate.output.cluster_summary import ClusterSummary, as_shown, endangered, is_served, next_owners
-from quorate.output.copies import place_of
+from quorate.output.changes import ChangeLine, latest_lines, taken_offline_text
+from quorate.output.cluster_summary import ClusterSummary, for_display, groups_at_risk, is_served, next_owners
+from quorate.output.copies import location_text
 from quorate.output.replicas import lag_text, notes_of
-from quorate.output.signs import Sign, sign_of_group, sign_of_resource
+from quorate.output.signs import Badge, group_badge, resource_badge
 from quorate.output.times import DAY_S
 from quorate.schema.dependencies import DependencyView, GroupDependencies
 from quorate.schema.explanations import GroupExplanation
@@ -41,7 +41,7 @@ class GroupRow(LocalValue):
     """One group in the list."""
 
     name: str
-    sign: Sign
+    sign: Badge
     owner: str
     at_risk: bool
     next_node: str
@@ -88,7 +88,7 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
 
     `shown` is `unserved`, `at-risk`, `moved` or "" for all. The page starts after the group `after`.
     """
-    risky = endangered(summary)
+    risky = groups_at_risk(summary)
     next_nodes = next_owners(summary.forecast)
     groups = sorted(summary.status.groups, key=lambda group: group.name)
     wanted = text.casefold()
@@ -107,7 +107,7 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
     rows = tuple(
         GroupRow(
             group.name,
-            sign_of_group(group.state, group.desired_state, at_risk=group.name in risky, is_old=summary.is_old),
+            group_badge(group.state, group.desired_state, at_risk=group.name in risky, is_old=summary.is_old),
             group.owner,
             group.name in risky,
             next_nodes.get(group.name, ""),
@@ -115,7 +115,7 @@ def group_rows(summary: ClusterSummary, places: PlacesList | None, text: str, sh
             summary.clock.when(group.since) if group.since else "",
             group.properties.get("priority"),
             group.virtual_ips,
-            place_of(group) if group.copies else "",
+            location_text(group) if group.copies else "",
             {one.node: one.state for one in group.copies.nodes} if group.copies else None,
         )
         for group in page
@@ -140,7 +140,7 @@ def _has_moved(summary: ClusterSummary, group: GroupView) -> bool:
 
 
 def _summary(groups: Iterable[GroupView], at_risk: int) -> str:
-    states = Counter(sign_of_group(group.state, group.desired_state)[1] for group in groups)
+    states = Counter(group_badge(group.state, group.desired_state)[1] for group in groups)
     parts = [
         f"{count} {words}" + (f", {at_risk} of them at risk" if at_risk and words == "online" else "")
         for words, count in states.most_common()
@@ -156,7 +156,7 @@ class ResourceRow(LocalValue):
     """One resource of a group."""
 
     name: str
-    sign: Sign
+    sign: Badge
     type: str
     detail: str
     since: str
@@ -175,7 +175,7 @@ class GroupPage(LocalValue):
     """The content of a group's page."""
 
     name: str
-    sign: Sign
+    sign: Badge
     taken_offline: str
     """Who took the group offline and when, or "" if it is not offline by request."""
     owner: str
@@ -196,7 +196,7 @@ class GroupPage(LocalValue):
     places: tuple[PlaceRow, ...]
     place: str
     """A description of where a cloned group runs. Empty for other groups."""
-    copies: tuple[tuple[CloneInstanceView, Sign], ...]
+    copies: tuple[tuple[CloneInstanceView, Badge], ...]
     settings: tuple[tuple[str, str], ...]
     history: tuple[ChangeLine, ...]
 
@@ -211,13 +211,13 @@ def group_page(
     log: ShownLog | None,
 ) -> GroupPage:
     """Return the content of a group's page."""
-    group = as_shown(group, summary.clock)
+    group = for_display(group, summary.clock)
     states = {node.name: node.state for node in summary.status.nodes}
     trouble = group_trouble(summary, group, found, log)
     is_told = trouble is not None and trouble.headline == found.headline
     ordered, lanes, lines = _in_start_order(dependencies.resources)
-    sign = sign_of_group(group.state, group.desired_state, is_old=summary.is_old)
-    taken = taken_offline(summary.clock, changes, group.name) if sign[0] == "off" else ""
+    sign = group_badge(group.state, group.desired_state, is_old=summary.is_old)
+    taken = taken_offline_text(summary.clock, changes, group.name) if sign[0] == "off" else ""
     resources = {resource.name: resource for resource in group.resources}
     return GroupPage(
         name=group.name,
@@ -245,13 +245,11 @@ def group_page(
             )
             for one in sorted(found.nodes, key=lambda one: one.node)
         ),
-        place=place_of(group) if group.copies else "",
+        place=location_text(group) if group.copies else "",
         copies=tuple(
             (
                 one,
-                sign_of_group(one.state, "online", is_old=summary.is_old)
-                if one.state != "offline"
-                else ("off", "none"),
+                group_badge(one.state, "online", is_old=summary.is_old) if one.state != "offline" else ("off", "none"),
             )
             for one in (group.copies.nodes if group.copies else ())
         ),
@@ -263,7 +261,7 @@ def group_page(
 def _resource_row(summary: ClusterSummary, resource: ResourceView) -> ResourceRow:
     return ResourceRow(
         resource.name,
-        sign_of_resource(resource.state, resource.desired_state),
+        resource_badge(resource.state, resource.desired_state),
         resource.type,
         resource.detail or resource.last_failure or next(iter(resource.flags.values()), "") or _first_value(resource),
         summary.clock.when(resource.changed_at) if resource.changed_at else "",

@@ -8,7 +8,7 @@ from quorate.model.base import LocalValue
 from quorate.model.shown_text import pluralize
 from quorate.output.changes import ChangeLine, latest_lines
 from quorate.output.cluster_summary import ClusterSummary, node_losses
-from quorate.output.signs import Sign, sign_of_group, sign_of_node
+from quorate.output.signs import Badge, group_badge, node_badge
 from quorate.schema.explanations import NodeExplanation
 from quorate.schema.fencing import FenceDeviceList
 from quorate.schema.history import PastChanges
@@ -24,7 +24,7 @@ class NodeRow(LocalValue):
     """One node in the list."""
 
     name: str
-    sign: Sign
+    sign: Badge
     since: str
     votes: str
     groups: int
@@ -39,7 +39,7 @@ def node_rows(summary: ClusterSummary) -> tuple[NodeRow, ...]:
     return tuple(
         NodeRow(
             node.name,
-            sign_of_node(node),
+            node_badge(node),
             _since(summary, node),
             "yes" if node.voter else "no",
             len(node.groups),
@@ -66,7 +66,7 @@ class HostedGroup(LocalValue):
     """A group on the node, and its failover target."""
 
     name: str
-    sign: Sign
+    sign: Badge
     since: str
     why: str
     next_node: str
@@ -77,7 +77,7 @@ class NodePage(LocalValue):
     """The content of a node's page."""
 
     node: NodeView
-    sign: Sign
+    sign: Badge
     since: str
     trouble: Trouble | None
     groups: tuple[HostedGroup, ...]
@@ -107,7 +107,7 @@ def node_page(
     groups = tuple(
         HostedGroup(
             one.group,
-            sign_of_group(
+            group_badge(
                 one.state, known[one.group].desired_state if one.group in known else "online", is_old=summary.is_old
             ),
             summary.clock.when(known[one.group].since) if one.group in known and known[one.group].since else "",
@@ -127,7 +127,7 @@ def node_page(
         elsewhere.append((pluralize(len(names), "group"), f"cannot: {why}{about}"))
     return NodePage(
         node=node,
-        sign=sign_of_node(node),
+        sign=node_badge(node),
         since=_since(summary, node),
         trouble=node_trouble(node, found),
         groups=groups,

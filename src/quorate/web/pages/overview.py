@@ -9,21 +9,21 @@ from typing import Final
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, Severity
 from quorate.model.shown_text import capitalized, join_names, pluralize
-from quorate.output.changes import ChangeLine, latest_lines, taken_offline
+from quorate.output.changes import ChangeLine, latest_lines, taken_offline_text
 from quorate.output.cluster_summary import (
     ClusterSummary,
     Indicator,
     fatal_losses,
+    incident_indicator,
+    is_in_transition,
     is_served,
-    is_under_way,
-    newest,
     node_losses,
-    served,
-    stranded,
-    unserved,
+    served_indicator,
+    unserved_groups,
+    without_failover_target,
 )
 from quorate.output.incidents import outcome
-from quorate.output.signs import sign_of_group, sign_of_node
+from quorate.output.signs import group_badge, node_badge
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentView
 from quorate.schema.objects import ClusterStatus, GroupView, NodeView
@@ -110,7 +110,7 @@ def offline_by_request(status: ClusterStatus) -> tuple[str, ...]:
 
 def in_trouble(summary: ClusterSummary) -> list[GroupView]:
     """Return the groups that get a problem panel on the overview."""
-    return [group for group in unserved(summary.status) if not is_under_way(group)][:MAX_PANELS]
+    return [group for group in unserved_groups(summary.status) if not is_in_transition(group)][:MAX_PANELS]
 
 
 def overview(
@@ -124,7 +124,7 @@ def overview(
         for instance in group.copies.nodes if group.copies is not None else ():
             if instance.state != "offline":
                 placed.setdefault(instance.node, []).append(replace(group, state=instance.state))
-    risky = stranded(summary.forecast).keys()
+    risky = without_failover_target(summary.forecast).keys()
     explained = in_trouble(summary)
     return Overview(
         (_served_card(summary, offline), _risk_card(summary), _change_card(summary, last)),
@@ -147,7 +147,7 @@ def _is_shown_elsewhere(problem: Problem, explained: Iterable[GroupView]) -> boo
 def _served_card(summary: ClusterSummary, offline: Mapping[str, PastChanges]) -> SummaryCard:
     status, question = summary.status, "Is everything served?"
     online = sum(group.state == "online" for group in status.groups)
-    taken = {name: taken_offline(summary.clock, changes, name) for name, changes in offline.items()}
+    taken = {name: taken_offline_text(summary.clock, changes, name) for name, changes in offline.items()}
     known = {name: how for name, how in taken.items() if how}
     others = [group.name for group in status.groups if group.desired_state == "offline" and group.name not in known]
     text = f"{pluralize(online, 'group')} {'is' if online == 1 else 'are'} online."
@@ -156,20 +156,24 @@ def _served_card(summary: ClusterSummary, offline: Mapping[str, PastChanges]) ->
         names = join_names(others) if len(others) <= MAX_OFFLINE else pluralize(len(others), "group")
         text += f" {names} {'is' if len(others) == 1 else 'are'} offline, as somebody wanted."
     if summary.is_old:
-        then = "It was" if not unserved(status) else "Not all of it"
+        then = "It was" if not unserved_groups(status) else "Not all of it"
         text = text.replace(" is ", " was ").replace(" are ", " were ")
         return SummaryCard(question, Indicator("old", f"{then}, {summary.age_s:.0f} s ago."), text)
     if not status.groups:
         return SummaryCard(question, Indicator("off", "There is nothing to serve yet."), "This cluster has no groups.")
-    if not unserved(status):
+    if not unserved_groups(status):
         return SummaryCard(question, Indicator("on", "Yes, all of it."), text, then="It was.")
-    found = served(status)
+    found = served_indicator(status)
     words = Indicator(found.sign, f"{found.words}.", found.link, found.name)
     return SummaryCard(question, words, text, found.link, f"See {found.name}" if found.name else "See what is not")
 
 
 def _risk_card(summary: ClusterSummary) -> SummaryCard:
-    question, fatal, groups = "What is at risk?", fatal_losses(summary.forecast), stranded(summary.forecast)
+    question, fatal, groups = (
+        "What is at risk?",
+        fatal_losses(summary.forecast),
+        without_failover_target(summary.forecast),
+    )
     if not summary.forecast.losses:
         return SummaryCard(
             question, Indicator("off", "Not known yet."), "The node has not calculated the forecast yet."
@@ -181,7 +185,7 @@ def _risk_card(summary: ClusterSummary) -> SummaryCard:
     if not groups:
         if summary.is_old:
             return SummaryCard(question, Indicator("old", f"Nothing was, {summary.age_s:.0f} s ago."), "")
-        if unserved(summary.status):
+        if unserved_groups(summary.status):
             is_online = any(group.state == "online" for group in summary.status.groups)
             more = "The groups that are online survive the loss of any one node." if is_online else ""
             return SummaryCard(
@@ -201,9 +205,9 @@ def _risk_card(summary: ClusterSummary) -> SummaryCard:
 
 
 def _change_card(summary: ClusterSummary, last: IncidentView | None) -> SummaryCard:
-    question, found = "What changed last?", newest(summary.incidents, summary.clock)
+    question, found = "What changed last?", incident_indicator(summary.incidents, summary.clock)
     if found is None or last is None:
-        is_well = not unserved(summary.status) and all(node.state != "down" for node in summary.status.nodes)
+        is_well = not unserved_groups(summary.status) and all(node.state != "down" for node in summary.status.nodes)
         answer = (
             Indicator("on", "No failures are recorded.") if is_well else Indicator("off", "No failover is recorded.")
         )
@@ -228,19 +232,19 @@ def _column(
     last: IncidentView | None,
     is_large: bool,
 ) -> NodeColumn:
-    sign, words = sign_of_node(node)
+    sign, words = node_badge(node)
     moved = {one.group: one for one in last.groups} if last is not None else {}
     if node.state in {"down", "in_quarantine"}:
         went = [one for one in moved.values() if one.former == node.name and one.owner not in {"", node.name}]
         gone = [PlacedGroup(one.group, "", "", went_to=one.owner) for one in sorted(went, key=lambda one: one.group)]
-        left = (PlacedGroup(one.name, *sign_of_group(one.state, one.desired_state)) for one in here)
+        left = (PlacedGroup(one.name, *group_badge(one.state, one.desired_state)) for one in here)
         return NodeColumn(node.name, sign, words, True, len(here), (*left, *gone))
     came = {name: one.former for name, one in moved.items() if one.owner == node.name != one.former}
     shown = [group for group in here if not is_served(group) or group.name in risky] if is_large else here
     placed = tuple(
         PlacedGroup(
             group.name,
-            *sign_of_group(group.state, group.desired_state, at_risk=group.name in risky, is_old=summary.is_old),
+            *group_badge(group.state, group.desired_state, at_risk=group.name in risky, is_old=summary.is_old),
             came_from=came.get(group.name, ""),
         )
         for group in sorted(shown, key=lambda one: one.name)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.model.base import LocalValue
 from quorate.output.changes import ChangeLine, change_lines
 from quorate.output.cluster_summary import ClusterSummary
-from quorate.output.signs import Sign, sign_of_resource
+from quorate.output.signs import Badge, resource_badge
 from quorate.schema.dependencies import ImpactView
 from quorate.schema.explanations import ResourceExplanation
 from quorate.schema.history import PastChanges
@@ -19,7 +19,7 @@ class ResourcePage(LocalValue):
 
     resource: ResourceView
     type: str
-    sign: Sign
+    sign: Badge
     explained: ResourceExplanation
     trouble: Trouble | None
     settings: tuple[tuple[str, str], ...]
@@ -36,7 +36,7 @@ def resource_page(
     log: ShownLog | None,
 ) -> ResourcePage:
     """Return the content of a resource's page."""
-    sign = sign_of_resource(resource.state, resource.desired_state)
+    sign = resource_badge(resource.state, resource.desired_state)
     return ResourcePage(
         resource=resource,
         type=resource.type,

@@ -14,7 +14,7 @@ from quorate.model.history import ObjectChange
 from quorate.model.resources.node_values import AT, node_of, property_of
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue, with_unit
 from quorate.model.shown_text import capitalized, readable
-from quorate.output.property_value import entries_of, value_text
+from quorate.output.property_value import split_list, value_text
 from quorate.schema.properties import PropertyView
 
 TRUE: Final = frozenset(("yes", "true", "on", "1"))
@@ -87,7 +87,7 @@ def read_value(kind: str, text: str) -> PropertyValue:
     if not text.strip():
         return None
     if kind == "strings":
-        return [entry.strip() for entry in entries_of(text) if entry.strip()]
+        return [entry.strip() for entry in split_list(text) if entry.strip()]
     if kind == "boolean" and text.casefold() in TRUE | FALSE:
         return text.casefold() in TRUE
     if kind in {"integer", "number"}:

@@ -9,8 +9,14 @@ from typing import Final
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem
 from quorate.model.shown_text import capitalized, join_names
-from quorate.output.cluster_summary import ClusterSummary, fatal_losses, is_served, is_under_way, stranded
-from quorate.output.signs import sign_of_node, sign_of_resource
+from quorate.output.cluster_summary import (
+    ClusterSummary,
+    fatal_losses,
+    is_in_transition,
+    is_served,
+    without_failover_target,
+)
+from quorate.output.signs import node_badge, resource_badge
 from quorate.output.times import Clock
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
 from quorate.schema.objects import GroupView, NodeView, ResourceView
@@ -80,7 +86,7 @@ def group_trouble(
     """Return the panel for a group that does not run as it should, or that one more node failure would stop."""
     since = {node.name: summary.clock.when(node.since) for node in summary.status.nodes if node.since}
     remedies, failed = tuple(map(remedy_of, found.what_would_help)), culprit(group.resources)
-    if failed is not None or not (is_served(group) or is_under_way(group)):
+    if failed is not None or not (is_served(group) or is_in_transition(group)):
         if failed is not None:
             remedies = _with_settings(remedies, failed)
         elif group.state == "on_hold":
@@ -99,7 +105,7 @@ def group_trouble(
         return Trouble("risk", told[0], told[1:], tuple(dict.fromkeys(remedy_of(one.remedy) for one in warnings)))
     if group.desired_state == "offline":
         return None
-    if nodes := stranded(summary.forecast).get(group.name):
+    if nodes := without_failover_target(summary.forecast).get(group.name):
         headline = f"If {join_names(nodes, 'or')} is lost, no other node can take {group.name}."
         return Trouble("risk", headline, (), placement_remedies(found, since) or remedies)
     if fatal := fatal_losses(summary.forecast):
@@ -134,7 +140,7 @@ def _sentences(texts: Iterable[str], names: Collection[str]) -> tuple[str, ...]:
 
 def resource_trouble(resource: ResourceView, found: ResourceExplanation, log: ShownLog | None) -> Trouble | None:
     """Return the panel for a resource that has failed or has suggested fixes."""
-    sign, _ = sign_of_resource(resource.state, resource.desired_state)
+    sign, _ = resource_badge(resource.state, resource.desired_state)
     if sign not in {"fail", "wait"} and (sign == "off" or not found.what_would_help):
         return None
     remedies = tuple(map(remedy_of, found.what_would_help))
@@ -148,7 +154,7 @@ def resource_trouble(resource: ResourceView, found: ResourceExplanation, log: Sh
 
 def node_trouble(node: NodeView, found: NodeExplanation) -> Trouble | None:
     """Return the panel for a node that is not simply up."""
-    sign, _ = sign_of_node(node)
+    sign, _ = node_badge(node)
     if sign == "on" and not found.what_would_help:
         return None
     remedies = tuple(map(remedy_of, found.what_would_help))

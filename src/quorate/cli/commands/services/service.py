@@ -108,13 +108,13 @@ def add(
     from quorate.cli.node_checks import node_warnings, with_findings
     from quorate.model.base import replace
     from quorate.model.problems import Refused
-    from quorate.output.service_templates import NODE, REPLICATED, address_group, changes_of
+    from quorate.output.service_templates import NODE_PREFIX, REPLICATED, address_group, changes_of
     from quorate.schema.can_run import preflight_request
     from quorate.schema.changes import SeveralChanges
 
     template, answers = _answers({f"--{key.replace('_', '-')}": value for key, value in options.items() if value})
     answers |= {"template": template.key, "name": name, "start": "no" if no_start else "yes"}
-    answers |= {NODE + node: "first" for node in split_names(preferred)}
+    answers |= {NODE_PREFIX + node: "first" for node in split_names(preferred)}
     owners = split_names(possible_owner)
     of_disk = tuple(word for word in properties if answers.get("replicated") and OF_REPLICATED_DISK.match(word))
     answers |= {"minor": parse_pairs("PROPERTY", of_disk).get("minor", "")}
@@ -224,12 +224,12 @@ def _placed(problem: Problem, resources: tuple[NewResource, ...]) -> Problem:
 
 def _say_next(session: Session, name: str, front: str, address: str, *, is_started: bool) -> None:
     from quorate.model.resources.replicated_disks import REPLICATED_DISK
-    from quorate.output.copies import place_of
+    from quorate.output.copies import location_text
     from quorate.schema.objects import ClusterStatus, GroupView
 
     group = session.fetch(GroupView, "groups", name)
     owner = group.owner or session.fetch(GroupView, "groups", front).owner
-    place = f"{name} runs on {place_of(group)}" + (f", at {address.partition('/')[0]}" if address else "")
+    place = f"{name} runs on {location_text(group)}" + (f", at {address.partition('/')[0]}" if address else "")
     place += f", which is on {owner} (group {front})" if front != name else ""
     say(place if is_started else f"{name} is created, and offline")
     for database in (one for one in group.resources if one.type == "postgresql"):
