@@ -18,7 +18,7 @@ from quorate.adapters.file_trees import TreeChanging, TreeTooLarge, read_tree, t
 from quorate.adapters.sealing import decrypt, derive_key, keyed_digest, seal
 from quorate.model.backup.checkpoint import FileEntry, FileTree
 from quorate.model.base import CorruptData, replace
-from quorate.ports.secret_keys import CannotOpen
+from quorate.ports.secret_keys import CannotDecrypt
 from quorate.wire.file_tree import MAX_OBJECTS, MAX_SIZE_BYTES, TooManyFiles, pack_tree, unpack_tree
 
 MIB = 1 << 20
@@ -205,7 +205,7 @@ def test_sealed_data_opens_only_with_its_own_key_and_purpose() -> None:
         (key, sealed[:-1], "r/c"),
         (key, b"", "r/c"),
     ):
-        with pytest.raises(CannotOpen):
+        with pytest.raises(CannotDecrypt):
             decrypt(bad_key, bad, purpose)
     assert keyed_digest(key, b"hush") != keyed_digest(other, b"hush")
 

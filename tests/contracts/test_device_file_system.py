@@ -152,7 +152,7 @@ async def test_node_that_lost_the_disk_cannot_write_after_its_successor_gave_it_
     assert write(one.session) == Status.RESERVATION_CONFLICT
     await lost.give_up()
     assert write(one.session) == Status.RESERVATION_CONFLICT
-    await (await one.claim()).give_up(for_good=True)
+    await (await one.claim()).give_up(permanently=True)
     assert (write(two.session), Reservations(two.session).reservation().key) == (Status.GOOD, 0)
 
 

@@ -373,7 +373,7 @@ async def test_the_storage_of_another_cluster_is_refused(any_world: World) -> No
 
 async def test_storage_that_another_cluster_has_retired_is_refused(any_world: World) -> None:
     other = await any_world.way(1).claim("c-2", 1, unchanged_claim=None, newest=NOTHING)
-    await other.give_up(for_good=True)
+    await other.give_up(permanently=True)
     assert await refused(any_world, 2) == "quorum_storage_foreign"
 
 

@@ -53,7 +53,7 @@ from quorate.node.config import settings
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_signer import CertificateSigner
 from quorate.node.sentinel.holdings import HandleRegistry
-from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotOpen
+from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotDecrypt
 from quorate.ports.store import Compacted
 from quorate.resources.generic_application import PID_FILE_BYTES
 from quorate.resources.stray_process import find_stray
@@ -239,17 +239,17 @@ PARSERS: Final = {
     "encrypted value of a backup": Parser(
         lambda data: restore_password(decode(data, Secret)),
         (encode(KEYS.seal("x", PASSWORD, "a")),),
-        (CorruptData, Refused, CannotOpen),
+        (CorruptData, Refused, CannotDecrypt),
     ),
     "content of an encrypted value": Parser(
         lambda data: restore_password(Secret(key=PASS_PHRASE_KEY, sealed=sealing.seal(KEY, data, PASSWORD))),
         (b'"very secret"',),
-        (Refused, CannotOpen),
+        (Refused, CannotDecrypt),
     ),
     "keys for the secrets of a backup": Parser(
         lambda data: sealing.read_keyring_text(data.decode(errors="replace")).check(),
         (b"pass phrase " + b"0f" * sealing.KEY_BYTES + b"\n",),
-        (CannotOpen,),
+        (CannotDecrypt,),
         max_bytes=1 << 20,
     ),
     "former values": Parser(

@@ -16,7 +16,7 @@ from quorate.model.backup.archive import ScryptParameters
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.secret import Secret
-from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotOpen
+from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotDecrypt
 
 NONCE_BYTES: Final = 12
 KEY_BYTES: Final = 32
@@ -36,32 +36,32 @@ class Keyring:
         self._read = read
 
     def seal(self, value: PropertyValue, location: str, set_by: str) -> Secret:
-        """Encrypt a value with the newest key, bound to `location`. Raises CannotOpen if there is no key."""
+        """Encrypt a value with the newest key, bound to `location`. Raises CannotDecrypt if there is no key."""
         name, key = self._keys()[-1]
         return Secret(set_by=set_by, key=name, sealed=seal(key, encode(value), location))
 
     def open(self, secret: Secret, location: str) -> PropertyValue:
-        """Return the decrypted value of a secret. Raises CannotOpen."""
+        """Return the decrypted value of a secret. Raises CannotDecrypt."""
         if secret.missing:
-            raise CannotOpen("it lost its value in a restore; set it again")
+            raise CannotDecrypt("it lost its value in a restore; set it again")
         key = dict(self._keys()).get(secret.key)
         if key is None:
-            raise CannotOpen(f"it was encrypted with key {secret.key}, which this node does not have")
+            raise CannotDecrypt(f"it was encrypted with key {secret.key}, which this node does not have")
         data = decrypt(key, secret.sealed, location)
         try:
             return decode(data, PropertyValue, location)  # type: ignore[arg-type]
         except CorruptData as problem:
-            raise CannotOpen("it has no value") from problem
+            raise CannotDecrypt("it has no value") from problem
 
     def derived_keys(self) -> list[bytes]:
-        """Return the keys for checkpoints, the newest first. Raises CannotOpen.
+        """Return the keys for checkpoints, the newest first. Raises CannotDecrypt.
 
         Each key for checkpoints is derived from one key for secrets.
         """
         return [derive_key(key) for _, key in reversed(self._keys())]
 
     def check(self) -> None:
-        """Check that the keys can be read and used. Raises CannotOpen."""
+        """Check that the keys can be read and used. Raises CannotDecrypt."""
         self._keys()
 
     def _keys(self) -> list[tuple[str, bytes]]:
@@ -70,9 +70,9 @@ class Keyring:
             lines = [line.rsplit(" ", 1) for line in data.decode().splitlines() if line]
             keys = [(name, bytes.fromhex(key)) for name, key in lines]
         except (OSError, ValueError) as problem:
-            raise CannotOpen(f"the keys for secret properties cannot be read: {problem}") from problem
+            raise CannotDecrypt(f"the keys for secret properties cannot be read: {problem}") from problem
         if not keys or len(data) > MAX_KEYRING_BYTES or any(len(key) != KEY_BYTES for _, key in keys):
-            raise CannotOpen("the keys for secret properties are damaged")
+            raise CannotDecrypt("the keys for secret properties are damaged")
         return keys
 
 
@@ -92,14 +92,14 @@ def new_key() -> bytes:
 
 
 def pass_phrase_key(pass_phrase: str, form: ScryptParameters) -> str:
-    """Derive a key from a passphrase with scrypt, as a keyring line. Raises CannotOpen.
+    """Derive a key from a passphrase with scrypt, as a keyring line. Raises CannotDecrypt.
 
     This takes about half a second and 128 MB. Archives with other scrypt parameters are rejected.
     """
     from cryptography.hazmat.primitives.kdf.scrypt import Scrypt
 
     if replace(form, salt=b"") != ScryptParameters(salt=b"") or len(form.salt) != SALT_BYTES:
-        raise CannotOpen("the archive has no valid data about its pass phrase")
+        raise CannotDecrypt("the archive has no valid data about its pass phrase")
     key = Scrypt(salt=form.salt, length=KEY_BYTES, n=form.n, r=form.r, p=form.p).derive(pass_phrase.encode())
     return f"{PASS_PHRASE_KEY} {key.hex()}\n"
 
@@ -126,14 +126,14 @@ def seal(key: bytes, data: bytes, purpose: str) -> bytes:
 
 
 def decrypt(key: bytes, sealed: bytes, purpose: str) -> bytes:
-    """Decrypt the output of `seal`. Raises CannotOpen."""
+    """Decrypt the output of `seal`. Raises CannotDecrypt."""
     from cryptography.exceptions import InvalidTag
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
     try:
         return AESGCM(key).decrypt(sealed[:NONCE_BYTES], sealed[NONCE_BYTES:], purpose.encode())
     except (InvalidTag, ValueError) as problem:
-        raise CannotOpen("it was encrypted in another cluster or for another object, or it is damaged") from problem
+        raise CannotDecrypt("it was encrypted in another cluster or for another object, or it is damaged") from problem
 
 
 def keyed_digest(key: bytes, data: bytes) -> str:

@@ -93,7 +93,7 @@ def key_of_backup(path: str | None, form: ScryptParameters, *, ask: bool, new: b
     """Return the key that is made from the passphrase of a backup, or "" without a passphrase. Raise Refused."""
     from quorate.adapters.sealing import pass_phrase_key
     from quorate.model.problems import Refused, error
-    from quorate.ports.secret_keys import CannotOpen
+    from quorate.ports.secret_keys import CannotDecrypt
 
     if path is not None:
         refuse_options("with --passphrase-file", "ask")
@@ -104,7 +104,7 @@ def key_of_backup(path: str | None, form: ScryptParameters, *, ask: bool, new: b
         return ""
     try:
         return pass_phrase_key(value, form)
-    except CannotOpen as problem:
+    except CannotDecrypt as problem:
         raise Refused([error("pass_phrase_unusable", problem=problem)]) from problem
 
 

@@ -46,7 +46,7 @@ class Claim(LocalValue):
     progress: Progress
 
 
-class Evidence(LocalValue):
+class ClaimEvidence(LocalValue):
     """The claim and lock state of the quorum storage, as a node can read them without changing anything."""
 
     claim: Claim | None
@@ -111,11 +111,11 @@ class Control(Protocol):
         """
         ...
 
-    async def give_up(self, *, for_good: bool = False) -> None:
+    async def give_up(self, *, permanently: bool = False) -> None:
         """Release the storage. Call this even after control was lost.
 
         The etcd member whose data are on the storage must have exited. If the storage does not respond, the function
-        returns, and the cleanup is finished when it responds again. `for_good` is True if the cluster no longer uses
+        returns, and the cleanup is finished when it responds again. `permanently` is True if the cluster no longer uses
         this storage, so that it need not be protected.
         """
         ...
@@ -139,7 +139,7 @@ class QuorumStorage(Protocol):
         """
         ...
 
-    async def evidence(self) -> Evidence:
+    async def evidence(self) -> ClaimEvidence:
         """Read the current claim and lock state. Raises StorageLost if the storage does not respond."""
         ...
 

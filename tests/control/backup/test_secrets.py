@@ -19,7 +19,7 @@ from quorate.model.backup.restore import RestoreRequest
 from quorate.model.base import encode, replace
 from quorate.model.fencing import FenceDevice
 from quorate.model.problems import Problem, Refused
-from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotOpen
+from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotDecrypt
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.fencing import FenceChange, NewFenceDevice
 
@@ -67,9 +67,9 @@ async def test_database_holds_secrets_of_fence_devices_only_in_sealed_form(world
 
 async def test_sealed_secret_cannot_be_opened_for_another_object_or_with_another_key(world: NodeInMemory) -> None:
     await create(world)
-    with pytest.raises(CannotOpen, match="pin of fence device other"):
+    with pytest.raises(CannotDecrypt, match="pin of fence device other"):
         decrypt_secrets(replace(pdu(world), name="other"), world.secret_keys)
-    with pytest.raises(CannotOpen, match="which this node does not have"):
+    with pytest.raises(CannotDecrypt, match="which this node does not have"):
         decrypt_secrets(pdu(world), read_keyring_text(new_key().decode()))
 
 

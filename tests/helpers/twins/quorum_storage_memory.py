@@ -11,7 +11,7 @@ import itertools
 
 from quorate.model.base import MutableState, field, replace
 from quorate.model.problems import Problem, error
-from quorate.ports.quorum_storage import Claim, ClaimRefused, Evidence, Progress, StorageLost
+from quorate.ports.quorum_storage import Claim, ClaimEvidence, ClaimRefused, Progress, StorageLost
 
 
 class MemoryStorage(MutableState):
@@ -69,11 +69,11 @@ class MemoryStorageAccess:
         self.answer()
         return ()
 
-    async def evidence(self) -> Evidence:
+    async def evidence(self) -> ClaimEvidence:
         """See `QuorumStorage.evidence`."""
         self.answer()
         storage = self.storage
-        return Evidence(storage.claim, storage.claim is not None and storage.yielded, locked=bool(storage.holder))
+        return ClaimEvidence(storage.claim, storage.claim is not None and storage.yielded, locked=bool(storage.holder))
 
     async def claim(
         self, cluster: str, node: int, *, unchanged_claim: Claim | None, newest: Progress, known: bool = False
@@ -126,7 +126,7 @@ class MemoryControl:
             raise StorageLost("control is lost")
         return name in self._way.storage.members
 
-    async def give_up(self, *, for_good: bool = False) -> None:
+    async def give_up(self, *, permanently: bool = False) -> None:
         """Give up control of the storage, and release its lock."""
         storage = self._way.storage
         if self._owns():

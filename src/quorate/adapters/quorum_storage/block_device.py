@@ -27,7 +27,7 @@ from quorate.adapters.scsi.disks import Disk, NotReservable
 from quorate.adapters.scsi.shared_disk import SharedDisk
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error
-from quorate.ports.quorum_storage import Claim, ClaimRefused, Evidence, Progress, StorageLost
+from quorate.ports.quorum_storage import Claim, ClaimEvidence, ClaimRefused, Progress, StorageLost
 
 MOUNT_TIMEOUT_S: Final = 60.0
 """Mount timeout in seconds. It allows for a journal replay after the holder lost power."""
@@ -131,7 +131,7 @@ class BlockDevice:
         """Return problems if the device cannot be reserved, is in use, or has no suitable file system."""
         return await self.worker.run(self._check)
 
-    async def evidence(self) -> Evidence:
+    async def evidence(self) -> ClaimEvidence:
         """Return which node holds the reservation, and its renewal counter.
 
         Raises StorageLost, also if something else on this node uses the device, because the node could not take over.
@@ -146,8 +146,8 @@ class BlockDevice:
 
         seen = await self.worker.run(probe)
         if seen is None or not seen.node:
-            return Evidence(None, yielded=seen is not None, locked=False)
-        return Evidence(_claim_of(seen), yielded=False, locked=False)
+            return ClaimEvidence(None, yielded=seen is not None, locked=False)
+        return ClaimEvidence(_claim_of(seen), yielded=False, locked=False)
 
     async def claim(
         self, cluster: str, node: int, *, unchanged_claim: Claim | None, newest: Progress, known: bool = False
@@ -301,12 +301,12 @@ class DeviceControl:
 
         return await self._device.worker.run(probe)
 
-    async def give_up(self, *, for_good: bool = False) -> None:
-        """Unmount, and let other nodes take the reservation. With `for_good`, remove the reservation."""
+    async def give_up(self, *, permanently: bool = False) -> None:
+        """Unmount, and let other nodes take the reservation. With `permanently`, remove the reservation."""
         if not self._given_up:  # otherwise, the mount may belong to the next claim
             self._lost = self._given_up = True
             self.descriptors = ()
-            await self._device.worker.clean_up(lambda: self._device.release_control(self._key, permanently=for_good))
+            await self._device.worker.clean_up(lambda: self._device.release_control(self._key, permanently=permanently))
 
 
 def _parse_record(block: bytes) -> tuple[Claim, bool] | None:

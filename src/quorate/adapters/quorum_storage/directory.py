@@ -28,7 +28,7 @@ from quorate.files.path_rights import change_problem, link_problem, replace_prob
 from quorate.files.paths import read_head, try_fsync_directory
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error
-from quorate.ports.quorum_storage import Claim, ClaimRefused, Evidence, Progress, StorageLost
+from quorate.ports.quorum_storage import Claim, ClaimEvidence, ClaimRefused, Progress, StorageLost
 
 LOCAL_TYPES: Final = frozenset({"ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "zfs", "tmpfs", "overlay"})
 """Local file systems, on which a lock is released as soon as its holder dies."""
@@ -57,7 +57,7 @@ class Directory:
         """Return problems if the directory is missing, is not writable, or lacks working locks."""
         return await self.worker.run(self._check)
 
-    async def evidence(self) -> Evidence:
+    async def evidence(self) -> ClaimEvidence:
         """Return the current claim, and whether the lock is held. Raises StorageLost."""
         return await self.worker.run(self._evidence)
 
@@ -111,16 +111,16 @@ class Directory:
             trial.unlink()
         return ()
 
-    def _evidence(self) -> Evidence:
+    def _evidence(self) -> ClaimEvidence:
         read = self.read_claim()
         claim, yielded = read if read is not None else (None, False)
         try:
             descriptor = os.open(self.path / "lock", os.O_RDWR | os.O_NOFOLLOW | os.O_CLOEXEC)
         except FileNotFoundError:
             self.path.stat()  # check that the storage itself exists
-            return Evidence(claim, yielded, locked=False)
+            return ClaimEvidence(claim, yielded, locked=False)
         try:
-            return Evidence(claim, yielded, locked=_is_locked(descriptor))
+            return ClaimEvidence(claim, yielded, locked=_is_locked(descriptor))
         finally:
             os.close(descriptor)
 
@@ -242,7 +242,7 @@ class DirectoryControl:
 
         return await storage.worker.run(probe)
 
-    async def give_up(self, *, for_good: bool = False) -> None:  # noqa: ARG002 - a folder needs no protection
+    async def give_up(self, *, permanently: bool = False) -> None:  # noqa: ARG002 - a folder needs no protection
         """Mark the claim as yielded, if the storage is writable, and release the lock."""
         with contextlib.suppress(StorageLost):
             await self._write(self.claim, yielded=True)

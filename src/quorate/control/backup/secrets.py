@@ -27,7 +27,7 @@ from quorate.model.problems import Problem, error, warning
 from quorate.model.records import KeyValue
 from quorate.model.resources.workload import ResourceSpec
 from quorate.model.secret import Secret
-from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotOpen, SecretKeys
+from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotDecrypt, SecretKeys
 
 
 def secrets_for_backup(
@@ -63,7 +63,7 @@ def _saved_value(item: KeyValue, own: SecretKeys, saved: SecretKeys | None, miss
 def _saved(holder: H, own: SecretKeys, saved: SecretKeys | None, missing: list[str]) -> H:
     try:
         made = reencrypt(holder, own, saved) if saved is not None else without_secret_values(holder)
-    except CannotOpen:
+    except CannotDecrypt:
         made = without_secret_values(holder)
     missing += [describe_secret(made, name) for name, secret in made.secrets.items() if secret.missing]
     return made
@@ -123,7 +123,7 @@ def _restore_secret_values(
         keys = saved if secret.key == PASS_PHRASE_KEY else own
         try:
             value = keys.open(secret, place) if keys is not None and not secret.missing else None
-        except CannotOpen as problem:
+        except CannotDecrypt as problem:
             value = None
             if keys is saved:
                 secret_name = describe_secret(holder, name)

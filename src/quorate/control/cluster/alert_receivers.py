@@ -28,7 +28,7 @@ from quorate.model.messages.catalogue import is_known
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.model.records import guard
 from quorate.ports.alerts import AlertMessage
-from quorate.ports.secret_keys import CannotOpen
+from quorate.ports.secret_keys import CannotDecrypt
 from quorate.runtime.threads import in_thread
 from quorate.schema.alerts import (
     AlertDelivery,
@@ -250,7 +250,7 @@ async def check_receiver(context: Context, name: str, timeout_s: float = TEST_TI
     cluster = view.cluster.record.name if view.cluster is not None else ""
     try:
         secrets = await in_thread(decrypt_secrets, receiver, context.secret_keys)
-    except CannotOpen as problem:
+    except CannotDecrypt as problem:
         refusal = error("alert_secret_unreadable", where="secrets", receiver=receiver.name, why=problem)
         raise Refused([refusal]) from problem
     node = node_name(view, context.node)

@@ -54,7 +54,7 @@ def needs_new_certificate(view: ClusterView, now_s: float) -> bool:
 def certificate_record(
     view: ClusterView, certificate: str, key: str, secret_keys: SecretKeys, set_by: str, *, from_site: bool
 ) -> ClusterCertificate:
-    """Build the record of a certificate, with its key encrypted. Raises CannotOpen or ValueError."""
+    """Build the record of a certificate, with its key encrypted. Raises CannotDecrypt or ValueError."""
     content = _leaf_certificate(certificate)
     return ClusterCertificate(
         certificate=certificate,

@@ -33,7 +33,7 @@ from quorate.model.problems import Problem, Refused, error, quoted, warning
 from quorate.model.records import guard
 from quorate.model.secret_rule import is_secret_name
 from quorate.ports.fencing import AgentResult
-from quorate.ports.secret_keys import CannotOpen
+from quorate.ports.secret_keys import CannotDecrypt
 from quorate.runtime.threads import in_thread
 from quorate.schema.fencing import (
     FenceAttemptView,
@@ -262,7 +262,7 @@ async def check_device(context: Context, name: str) -> FenceTest:
     timeout_s = float(device.timeout_s)
     try:
         secrets = await in_thread(decrypt_secrets, device, context.secret_keys)
-    except CannotOpen as problem:
+    except CannotDecrypt as problem:
         refusal = error("fence_secret_unreadable", where="secrets", device=device.name, why=problem)
         raise Refused([refusal]) from problem
     result = await context.agents.call(device.agent, agent_parameters(device, secrets, 0, "", "monitor"), timeout_s)

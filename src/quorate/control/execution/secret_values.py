@@ -17,7 +17,7 @@ from quorate.model.records import guard
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import ResourceSpec
 from quorate.model.secret import Secret, alert_binding, fence_binding, resource_binding
-from quorate.ports.secret_keys import CannotOpen, SecretKeys
+from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
 
 SecretHolder = AlertReceiver | FenceDevice | ResourceSpec
 H = TypeVar("H", bound=SecretHolder)
@@ -75,7 +75,7 @@ def with_secrets(holder: H, given: Mapping[str, PropertyValue], change_context: 
 def reencrypt(holder: H, old: SecretKeys, new: SecretKeys) -> H:
     """Return the object with every secret value decrypted with `old` and encrypted with the newest key of `new`.
 
-    Raises CannotOpen if a value cannot be decrypted.
+    Raises CannotDecrypt if a value cannot be decrypted.
     """
     made = {}
     for name, secret in holder.secrets.items():
@@ -99,7 +99,7 @@ def decrypt_for_copy(view: ClusterView, spec: ResourceSpec, change_context: Chan
         try:
             assert change_context.secret_keys is not None, "who makes such a change gives it the keys"
             made[name] = change_context.secret_keys.open(secret, secret_binding(spec, name))
-        except CannotOpen as problem:
+        except CannotDecrypt as problem:
             secret_name, command = describe_secret(spec, name), set_secret_command(view, spec, name)
             raise Refused(
                 [error("secret_not_copied", where=spec.name, secret=secret_name, why=problem, command=command)]
@@ -133,16 +133,16 @@ def add_missing_secret_names(
 def decrypt_secrets(device: AlertReceiver | FenceDevice, keys: SecretKeys) -> dict[str, str]:
     """Return the decrypted secrets of a fence device or alert receiver.
 
-    Raises CannotOpen, which names the parameter that cannot be decrypted.
+    Raises CannotDecrypt, which names the parameter that cannot be decrypted.
     """
     made = {}
     for name, secret in device.secrets.items():
         try:
             made[name] = str(keys.open(secret, secret_binding(device, name)))
-        except CannotOpen as problem:
-            raise CannotOpen(f"{describe_secret(device, name)} cannot be read: {problem}") from problem
+        except CannotDecrypt as problem:
+            raise CannotDecrypt(f"{describe_secret(device, name)} cannot be read: {problem}") from problem
         if not made[name].isprintable():  # a restored value can contain anything, but a fence agent reads one line
-            raise CannotOpen(f"{describe_secret(device, name)} must be one line of text")
+            raise CannotDecrypt(f"{describe_secret(device, name)} must be one line of text")
     return made
 
 
@@ -150,12 +150,12 @@ def is_same_secret(current: Secret | None, value: PropertyValue, binding: str, k
     """Return True if the secret is already set to this value."""
     try:
         return current is not None and keys.open(current, binding) == value
-    except CannotOpen:
+    except CannotDecrypt:
         return False
 
 
 def _encrypt(keys: SecretKeys, value: PropertyValue, binding: str, set_by: str) -> Secret:
     try:
         return keys.seal(value, binding, set_by)
-    except CannotOpen as problem:
+    except CannotDecrypt as problem:
         raise Refused([error("secret_keys_unusable", where="secrets", why=problem)]) from problem

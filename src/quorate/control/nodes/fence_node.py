@@ -14,7 +14,7 @@ from quorate.core.fencing.targets import agent_parameters, fence_action, fence_l
 from quorate.model.fencing import FenceAction, FenceDevice
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error
-from quorate.ports.secret_keys import CannotOpen
+from quorate.ports.secret_keys import CannotDecrypt
 from quorate.runtime.threads import in_thread
 
 
@@ -47,7 +47,7 @@ async def run_fence_devices(context: Context, node: NodeSpec) -> tuple[Problem, 
 async def _failure_of(context: Context, device: FenceDevice, node: NodeSpec, action: FenceAction) -> str:
     try:
         secrets = await in_thread(decrypt_secrets, device, context.secret_keys)
-    except CannotOpen as problem:
+    except CannotDecrypt as problem:
         return str(problem)
     inputs = agent_parameters(device, secrets, node.node, node.name, action)
     result = await context.agents.call(device.agent, inputs, float(device.timeout_s))

@@ -40,7 +40,15 @@ from quorate.node.config.identity import write_file
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
 from quorate.node.quorum.storage_server import QuorumStorageServer
-from quorate.ports.quorum_storage import Claim, ClaimRefused, Control, Evidence, Progress, QuorumStorage, StorageLost
+from quorate.ports.quorum_storage import (
+    Claim,
+    ClaimEvidence,
+    ClaimRefused,
+    Control,
+    Progress,
+    QuorumStorage,
+    StorageLost,
+)
 from quorate.runtime.child_programs import start_owned, stop_owned
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.process_setup import etcd_environment
@@ -272,7 +280,7 @@ class QuorumStorageProcess:
         if over or storage_status.code == "quorum_storage_lost":
             self._update_status(code="", problem="", remedy="")
 
-    def _claim_status(self, seen: Evidence) -> ClaimStatus:
+    def _claim_status(self, seen: ClaimEvidence) -> ClaimStatus:
         claim = seen.claim
         key = (claim.cluster, claim.node, claim.start, claim.renewal) if claim is not None else None
         self._claims = {key: claim} if key is not None and claim is not None else {}
@@ -378,7 +386,7 @@ class QuorumStorageProcess:
     async def _release_storage(self, storage_control: StorageControl, order: StorageOrder, reason: str) -> None:
         assert self._control is not None
         _log(f"this node releases the quorum storage: {reason}")
-        await self._control.give_up(for_good=order.retired)
+        await self._control.give_up(permanently=order.retired)
         self._control = None
         self._forget_check()
         storage_control.on_control_released(boot_time_s())

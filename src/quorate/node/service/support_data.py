@@ -28,7 +28,7 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.model.secret_mask import LONG_BYTES, SecretMask
 from quorate.model.secret_rule import secret_parts
 from quorate.node.config.paths import FilePaths
-from quorate.ports.secret_keys import CannotOpen, SecretKeys
+from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
 from quorate.ports.worker import Worker
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.threads import in_thread
@@ -171,7 +171,7 @@ class _Reader(LocalValue):
             for name, secret in holder.secrets.items():
                 try:
                     value = self._secret_keys.open(secret, secret_binding(holder, name)) if not secret.missing else ""
-                except CannotOpen:
+                except CannotDecrypt:
                     continue
                 found.update(secret_parts(value), secret_parts(value, has_names=isinstance(value, list)))
         # A short secret would be found in times and addresses, and the gaps there would reveal it.

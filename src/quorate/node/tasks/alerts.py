@@ -26,7 +26,7 @@ from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.alerts import AlertMessage, AlertSender
-from quorate.ports.secret_keys import CannotOpen, SecretKeys
+from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
 from quorate.ports.store import StoreError
 from quorate.runtime.threads import in_thread
 
@@ -191,7 +191,7 @@ async def deliver(sender: AlertSender, secret_keys: SecretKeys, receiver: AlertR
     try:
         secrets = await in_thread(decrypt_secrets, receiver, secret_keys) if receiver.secrets else {}
         why = await sender.send(receiver, secrets, message)
-    except CannotOpen as problem:
+    except CannotDecrypt as problem:
         why = str(problem)
     except Exception as fault:  # noqa: BLE001 - one message that cannot be made must not end the others
         why = f"the message cannot be sent: {fault!r}"

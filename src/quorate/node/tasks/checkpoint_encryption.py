@@ -16,7 +16,7 @@ from pathlib import Path
 
 from quorate.model.backup.checkpoint import Checkpoint
 from quorate.node.tasks.checkpoint_store import StoredCheckpoint
-from quorate.ports.secret_keys import CannotOpen
+from quorate.ports.secret_keys import CannotDecrypt
 
 
 class CheckpointUnusable(Exception):
@@ -40,7 +40,7 @@ class CheckpointCipher:
 
         try:
             key = sealing.read_keyring_file(self._key_file).derived_keys()[0]
-        except CannotOpen as problem:
+        except CannotDecrypt as problem:
             raise OSError(str(problem)) from problem
         return sealing.keyed_digest(key, packed), sealing.seal(key, packed, f"{resource}/{checkpoint.id}")
 
@@ -56,8 +56,8 @@ class CheckpointCipher:
         why = ""
         try:
             for key in sealing.read_keyring_file(self._key_file).derived_keys():
-                with contextlib.suppress(CannotOpen):
+                with contextlib.suppress(CannotDecrypt):
                     return sealing.decrypt(key, packed, f"{resource}/{checkpoint.id}")
-        except CannotOpen as problem:
+        except CannotDecrypt as problem:
             why = str(problem)
         raise CheckpointUnusable(why or "it was encrypted in another cluster or for another object, or it is damaged")

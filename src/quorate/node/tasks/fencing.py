@@ -38,7 +38,7 @@ from quorate.model.messages.message import with_kind
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.fencing import AgentResult, FenceAgents
-from quorate.ports.secret_keys import CannotOpen, SecretKeys
+from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
 from quorate.ports.store import OutcomeUnknown, StoreError
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
@@ -174,7 +174,7 @@ class FencingTask:
         at, began = self._context.wall_time(), self._now()
         try:
             secrets = await in_thread(decrypt_secrets, device, self._secret_keys)
-        except CannotOpen as problem:
+        except CannotDecrypt as problem:
             result = AgentResult(None, str(problem))
         else:
             inputs = agent_parameters(device, secrets, target.node, name, action)

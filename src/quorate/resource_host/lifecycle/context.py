@@ -16,7 +16,7 @@ from quorate.model.resources.properties import PropertyForm, PropertyValue, chec
 from quorate.model.resources.resource_type import DISK_KINDS
 from quorate.model.secret import Secret, resource_binding
 from quorate.model.secret_rule import secret_parts
-from quorate.ports.secret_keys import CannotOpen, SecretKeys
+from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
 from quorate.resource_host.facilities.of_resource import Facilities
 from quorate.resource_host.known_secrets import SecretRegistry
 from quorate.resource_host.lifecycle import phases
@@ -151,7 +151,7 @@ class InstanceContext(Context):
             return await in_thread(
                 self._resource_host.secret_keys.open, secret, resource_binding(self._instance.spec.resource_id, name)
             )
-        except CannotOpen as problem:
+        except CannotDecrypt as problem:
             raise CannotComeOnlineHere(f"secret property {name} cannot be read: {problem}") from problem
 
     @property
