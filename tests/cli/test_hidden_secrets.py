@@ -48,9 +48,9 @@ async def run_in_host(line: CommandLine, secret_keys: SecretKeys | None, state: 
     host, kind, command = QuietHost(secret_keys), find_type(known.record.type), open_message(known.record)
     instance = Instance(command, kind, complete_properties(kind.manifest, command.properties, command.secrets), host)
     await instance.open()
-    instance.handle_event(phases.OnlineWanted())
+    instance.handle_event(phases.OnlineRequested())
     await host.until_state(state)
-    instance.handle_event(phases.OfflineWanted(OfflineReason.REQUEST))
+    instance.handle_event(phases.OfflineRequested(OfflineReason.REQUEST))
     await instance.close()
     decision_log = DecisionLog(line.world.view)
     for text in (*(text for _, text in host.logged), *(report.detail for report in host.reports)):

@@ -31,8 +31,8 @@ class HandlerStage(Stage):
         found = []
         for effect in effects:
             match effect:
-                case phases.Show():
-                    shown = self.resource.shown
+                case phases.ReportState():
+                    shown = self.resource.reported
                     inside = ", failed inside" if shown.failure is FailureKind.EMBEDDED else ""
                     locked = f", locked: {self.resource.locked}" if self.resource.locked else ""
                     words = shown.state.value.replace("_", " ") + (f" ({shown.detail})" if shown.detail else "")
@@ -49,10 +49,10 @@ class HandlerStage(Stage):
         return found
 
     def online(self) -> Iterable[str]:
-        return self.handle_event(phases.OnlineWanted())
+        return self.handle_event(phases.OnlineRequested())
 
     def offline(self) -> Iterable[str]:
-        return self.handle_event(phases.OfflineWanted(OfflineReason.REQUEST))
+        return self.handle_event(phases.OfflineRequested(OfflineReason.REQUEST))
 
     def progress(self) -> Iterable[str]:
         self.step += 1
@@ -66,7 +66,7 @@ class HandlerStage(Stage):
 
     def raises(self, call: str) -> Iterable[str]:
         failed = ReportedState.FAILED if call == "online" else ReportedState.OFFLINE
-        return self.handle_event(phases.CallReturned(phases.Call(call), phases.ResourceStatus(failed, "it raised")))
+        return self.handle_event(phases.CallReturned(phases.Call(call), phases.LifecycleState(failed, "it raised")))
 
     def says(self, poll: str, answer: str) -> Iterable[str]:
         return self.handle_event(phases.CheckReturned(phases.Poll(poll), answer == "yes"))
@@ -75,7 +75,7 @@ class HandlerStage(Stage):
         return self.handle_event(phases.FailureReported(FailureKind(kind), "from inside"))
 
     def suspects(self) -> Iterable[str]:
-        return self.handle_event(phases.Suspected())
+        return self.handle_event(phases.FailureSuspected())
 
     def clears(self) -> Iterable[str]:
         return self.handle_event(phases.FailureCleared())

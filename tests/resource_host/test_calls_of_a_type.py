@@ -112,13 +112,13 @@ async def test_only_one_call_of_a_resource_type_runs_at_a_time() -> None:
     watcher = Watcher()
     for _ in range(3):
         watcher.control()
-        watcher.instance.handle_event(phases.OnlineWanted())
+        watcher.instance.handle_event(phases.OnlineRequested())
         for _ in range(20):
             watcher.control()
             await pass_time(0.001)  # health checks run in between
         await watcher.until(lambda: watcher.instance.resource.phase is phases.Phase.ONLINE)
         watcher.control()
-        watcher.instance.handle_event(phases.OfflineWanted(OfflineReason.REQUEST))
+        watcher.instance.handle_event(phases.OfflineRequested(OfflineReason.REQUEST))
         await watcher.resource_host.until_state(ReportedState.OFFLINE)
     await watcher.until(lambda: len(watcher.answers) == 3 * 22)
     assert Watched.together == []
@@ -129,13 +129,13 @@ async def test_only_one_call_of_a_resource_type_runs_at_a_time() -> None:
 async def test_terminate_starts_although_another_call_has_not_returned(call: str) -> None:
     watcher = Watcher(stays=call)
     try:
-        watcher.instance.handle_event(phases.OnlineWanted())
+        watcher.instance.handle_event(phases.OnlineRequested())
         if call != "online":
             await watcher.until(lambda: watcher.instance.resource.phase is phases.Phase.ONLINE)
         if call == "control":
             watcher.control()
         if call == "offline":
-            watcher.instance.handle_event(phases.OfflineWanted(OfflineReason.REQUEST))
+            watcher.instance.handle_event(phases.OfflineRequested(OfflineReason.REQUEST))
         await Watched.entered.wait()
         watcher.instance.handle_event(phases.TerminateRequested("it takes too long"))
         async with asyncio.timeout(60):
@@ -152,7 +152,7 @@ async def test_log_line_of_a_resource_type_is_cut_after_500_characters() -> None
     watcher.control("say", "x" * 501)
     await watcher.until(lambda: bool(watcher.answers))
     ((resource, text),) = watcher.resource_host.logged
-    sent = watcher.resource_host.known_secrets.hide_in_report(LogRecord(resource, "info", text, 0.0))
+    sent = watcher.resource_host.known_secrets.mask_report(LogRecord(resource, "info", text, 0.0))
     assert sent == LogRecord("r", "info", "x" * 499 + "…", 0.0)
 
 

@@ -56,7 +56,7 @@ async def test_failure_of_a_script_is_logged_with_its_exit_code(good_calls: int,
     host.processes = MemoryProcesses(World(answer_call=lambda *_: (next(exit_codes, 0), False)))
     spec = Open("r", "generic_script", "r", SCRIPT, is_alive_poll_interval_ms=1)
     instance = Instance(spec, GenericScript, complete_properties(MANIFEST, SCRIPT), host)
-    instance.handle_event(phases.OnlineWanted())
+    instance.handle_event(phases.OnlineRequested())
     await host.until_state(ReportedState.FAILED)
     await instance.close()
     assert any(f"exited with code 9 when it was called with {action}" in text for _, text in host.logged)

@@ -11,8 +11,8 @@ from loop_clock import leap, pass_time
 
 from quorate.model.base import replace
 from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, parse_health_check
-from quorate.resource_host.lifecycle.health_check import RepeatedCheck, try_health_check
-from quorate.resource_host.outages import Outages
+from quorate.resource_host.lifecycle.health_check import PeriodicCheck, run_health_check
+from quorate.resource_host.outages import OutageDetector
 from quorate.runtime.clock import boot_time_s
 from quorate.sdk.memory import MemoryProcesses, World
 from quorate.wire.host_channel import Open
@@ -53,10 +53,10 @@ def with_check(check: str, *, start_ms: int = 0, interval_ms: int = 1) -> Open:
 
 
 @asynccontextmanager
-async def repeating(spec: Open) -> AsyncIterator[tuple[RepeatedCheck, asyncio.Queue[CheckResult | None]]]:
+async def repeating(spec: Open) -> AsyncIterator[tuple[PeriodicCheck, asyncio.Queue[CheckResult | None]]]:
     """Repeat the check of a resource that has just come online. Yield the check and what it reports."""
     results = asyncio.Queue[CheckResult | None]()
-    check: RepeatedCheck = RepeatedCheck(lambda: results.put_nowait(check.result), Outages())
+    check: PeriodicCheck = PeriodicCheck(lambda: results.put_nowait(check.result), OutageDetector())
     check.run(spec, MemoryProcesses(World()), boot_time_s())
     try:
         async with asyncio.timeout(TIMEOUT_S):
@@ -118,9 +118,9 @@ async def test_slow_answer_passes_within_the_time_limit_and_fails_after_it() -> 
         _,
     ):  # the HTTP library has a limit of 5 s unless it is told not to
         spec, processes = with_check(url), MemoryProcesses(World())
-        assert await try_health_check(spec, processes) == ""
+        assert await run_health_check(spec, processes) == ""
         hasty = replace(spec, health_check_timeout_ms=5000)
-        assert await try_health_check(hasty, processes) == "no response within 5000 ms"
+        assert await run_health_check(hasty, processes) == "no response within 5000 ms"
 
 
 @pytest.mark.parametrize("scheme", ["http", "tcp"])
@@ -128,7 +128,7 @@ async def test_reason_says_that_the_connection_was_refused(scheme: str) -> None:
     async with http_server(200) as (url, _):
         pass
     spec = with_check(url.replace("http", scheme))
-    assert await try_health_check(spec, MemoryProcesses(World())) == "connection refused"
+    assert await run_health_check(spec, MemoryProcesses(World())) == "connection refused"
 
 
 @pytest.mark.parametrize(
@@ -141,12 +141,12 @@ async def test_reason_says_that_the_connection_was_refused(scheme: str) -> None:
 )
 async def test_every_error_of_a_check_is_a_failure_with_a_reason(check: str, reason: str) -> None:
     world = World(answer_call=lambda *_: (int(1 / 0), False))
-    assert await try_health_check(with_check(check), MemoryProcesses(world)) == reason
+    assert await run_health_check(with_check(check), MemoryProcesses(world)) == reason
 
 
 async def test_reason_has_the_exit_code_and_the_last_line_of_a_command() -> None:
     world = World(answer_call=lambda *_: (7, False), output="checking\nthe disk is full\n")
-    reason = await try_health_check(with_check("command:/usr/bin/pg_isready -q"), MemoryProcesses(world))
+    reason = await run_health_check(with_check("command:/usr/bin/pg_isready -q"), MemoryProcesses(world))
     assert reason == "the command exited with code 7: the disk is full"
 
 
@@ -187,7 +187,7 @@ async def test_https_check_of_a_plain_server_says_so_without_the_codes_of_python
     writers: list[asyncio.StreamWriter] = []
     async with await asyncio.start_server(answer, "127.0.0.1", 0) as server:
         spec = with_check(f"https://127.0.0.1:{server.sockets[0].getsockname()[1]}/")
-        found = await try_health_check(spec, MemoryProcesses(World()))
+        found = await run_health_check(spec, MemoryProcesses(World()))
         for writer in writers:
             writer.close()
     assert found.startswith("TLS: ")

@@ -67,7 +67,7 @@ async def test_secret_of_a_built_in_type_is_hidden_once_it_was_read(kind: str, d
     )
     await Instance(spec, find_type(kind), {}, host)._context.secret(definition.name)
     line = LogRecord("r", "info", "anna has hush77hush77", 0.0)
-    assert host.known_secrets.hide_in_report(line) == LogRecord("r", "info", "anna has ***", 0.0)
+    assert host.known_secrets.mask_report(line) == LogRecord("r", "info", "anna has ***", 0.0)
 
 
 async def test_value_that_a_newer_type_has_made_secret_still_reaches_the_resource() -> None:

@@ -21,12 +21,12 @@ from quorate.resource_host.lifecycle.phases import (
     FailureReported,
     HostedResource,
     Intervals,
-    OfflineWanted,
-    OnlineWanted,
+    LifecycleState,
+    OfflineRequested,
+    OnlineRequested,
     Phase,
     Poll,
     Progress,
-    ResourceStatus,
     TerminateRequested,
     Tick,
 )
@@ -34,9 +34,9 @@ from quorate.resource_host.lifecycle.state_machine import awaited_call, deadline
 from quorate.wire.host_channel import FailureKind, OfflineReason, ReportedState
 
 NEW = HostedResource(Intervals(looks_alive_s=5, is_alive_s=60, pending_s=180))
-ONLINE = OnlineWanted()
-OFFLINE = OfflineWanted(OfflineReason.REQUEST)
-WHY = ResourceStatus(ReportedState.FAILED, "why", FailureKind.GENERAL)
+ONLINE = OnlineRequested()
+OFFLINE = OfflineRequested(OfflineReason.REQUEST)
+WHY = LifecycleState(ReportedState.FAILED, "why", FailureKind.GENERAL)
 GENERAL = FailureReported(FailureKind.GENERAL, "broke")
 
 
@@ -73,7 +73,7 @@ def test_online_and_offline_requests_call_the_resource_type_once_each() -> None:
 def test_late_return_of_online_does_not_count_as_the_end_of_terminate() -> None:
     """Otherwise the resource would be reported as offline while it runs, and another node would start it too."""
     resource, effects = play(ONLINE, TerminateRequested("stopped"), CallReturned(Call.ONLINE))
-    assert (resource.phase, resource.shown.state) == (Phase.TERMINATING, ReportedState.STOPPING)
+    assert (resource.phase, resource.reported.state) == (Phase.TERMINATING, ReportedState.STOPPING)
     assert effects == [CallOnline(), CallTerminate()]
     resource, _ = play(CallReturned(Call.OFFLINE, WHY), resource=resource)
     assert resource.phase is Phase.TERMINATING
@@ -84,14 +84,14 @@ def test_late_return_of_online_does_not_count_as_the_end_of_terminate() -> None:
 def test_failed_start_is_terminated_and_not_repeated() -> None:
     resource, effects = play(ONLINE, FAILED, DONE)
     assert effects == [CallOnline(), CallTerminate()]
-    assert resource.shown.state is ReportedState.FAILED
+    assert resource.reported.state is ReportedState.FAILED
     assert not resource.wanted_online
 
 
 def test_program_that_ends_before_its_start_is_complete_has_failed() -> None:
     resource, effects = play(ONLINE, GENERAL, DONE, DONE)
     assert effects == [CallOnline(), CallTerminate()]
-    assert resource.shown == ResourceStatus(ReportedState.FAILED, "broke", FailureKind.GENERAL)
+    assert resource.reported == LifecycleState(ReportedState.FAILED, "broke", FailureKind.GENERAL)
 
 
 def test_online_request_during_a_stop_is_carried_out_afterwards() -> None:
@@ -126,7 +126,7 @@ def test_progress_report_counts_only_while_a_resource_starts_or_stops() -> None:
         assert step(resource, Progress("late"), 3.0) == (resource, ())
     for pending in (play(ONLINE)[0], play(OFFLINE, resource=online)[0]):
         resource, _ = step(pending, Progress("at it"), 3.0)
-        assert (resource.checkpoint, resource.shown.detail) == (pending.checkpoint + 1, "at it")
+        assert (resource.checkpoint, resource.reported.detail) == (pending.checkpoint + 1, "at it")
 
 
 def test_health_checks_never_overlap_and_a_failed_quick_check_starts_a_thorough_one() -> None:
@@ -140,12 +140,12 @@ def test_health_checks_never_overlap_and_a_failed_quick_check_starts_a_thorough_
     resource, effects = play(Tick(), resource=resource, now_s=70)
     assert effects == [CallPoll(Poll.IS_ALIVE)]
     resource, _ = play(CheckReturned(Poll.IS_ALIVE, alive=False), DONE, resource=resource, now_s=71)
-    assert resource.shown.state is ReportedState.FAILED
+    assert resource.reported.state is ReportedState.FAILED
 
 
 def test_failed_resource_becomes_offline_on_request() -> None:
     resource, _ = play(ONLINE, FAILED, DONE, OFFLINE)
-    assert resource.shown.state is ReportedState.OFFLINE
+    assert resource.reported.state is ReportedState.OFFLINE
 
 
 EVENTS = st.sampled_from(
@@ -188,5 +188,5 @@ def test_no_sequence_of_events_starts_a_resource_that_still_runs(history: list[t
         if resource.phase is Phase.OFFLINE:
             assert not running
             stands = {ReportedState.OFFLINE, ReportedState.FAILED}
-            assert resource.shown.state in stands
+            assert resource.reported.state in stands
             assert not resource.wanted_online

@@ -8,7 +8,7 @@ import socket
 
 import pytest
 
-from quorate.resource_host.facilities.program_http import BODY_LIMIT_BYTES, serve_request
+from quorate.resource_host.facilities.program_http import MAX_BODY_BYTES, serve_request
 from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest
 
 pytestmark = pytest.mark.usefixtures("in_virtual_time")
@@ -52,6 +52,6 @@ async def test_body_in_chunks_is_counted_whatever_its_headers_say() -> None:
     own, program = socket.socketpair()
     with program:
         head = b"PUT /v1/keys/k HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n"
-        program.sendall(head + b"ffffff\r\n" + bytes(BODY_LIMIT_BYTES + 1))
+        program.sendall(head + b"ffffff\r\n" + bytes(MAX_BODY_BYTES + 1))
         await serve(own, 0)
         assert program.recv(100).startswith(b"HTTP/1.1 413 ")

@@ -23,7 +23,7 @@ class Reports(list[tuple[str, int]]):
 @pytest.mark.conformance("RM-12")
 def test_only_a_new_report_restarts_the_deadlock_timeout() -> None:
     calls, ends = CallTable(), []
-    with calls.running("r", "terminate", 300.0):
+    with calls.track("r", "terminate", 300.0):
         for report in (("copying", 1), ("copying", 1), ("copying", 2), ("checking", 2)):
             before = calls.longest()
             calls.renew("r", report)
@@ -51,10 +51,10 @@ async def test_start_that_waits_for_the_same_thing_never_repeats_a_report(monkey
         if len(reports) < 3:
             raise MissingForNow("the disk")
 
-    monkeypatch.setattr(short_faults, "PAUSE_S", 0.0)
+    monkeypatch.setattr(short_faults, "RETRY_DELAY_S", 0.0)
     monkeypatch.setattr(short_faults, "SHORT_FAULT_MS", 3_600_000)
     reports = Reports()
-    await short_faults.start_patiently(start, reports.report_progress)
+    await short_faults.start_with_retry(start, reports.report_progress)
     assert len(set(reports)) == 3
 
 

@@ -16,7 +16,7 @@ from quorate.model.resources.replication import ReplicaDetails, ReplicaRequest
 from quorate.model.resources.resource_type import Manifest
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
-from quorate.resource_host.lifecycle.replica import Remembered
+from quorate.resource_host.lifecycle.replica import SavedReplicaState
 from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Adoption, Promotion, Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import ResourceFailed
@@ -102,9 +102,9 @@ async def test_step_that_waited_longer_than_a_promotion_does_not_end_the_new_pri
         host.moved.clear()
         await host.moved.wait()  # until the first report, the replica itself uses the type
     instance.token, instance.promotion = 3, Promotion(1, (), 0)
-    instance.handle_event(phases.OnlineWanted())
+    instance.handle_event(phases.OnlineRequested())
     await kind.probed.wait()
-    replica.take(ReplicaStep("r", 2, "seal"))
+    replica.submit(ReplicaStep("r", 2, "seal"))
     for _ in range(10):
         await asyncio.sleep(0)
     assert replica._step is None  # the step waits for the type now
@@ -122,7 +122,7 @@ async def test_sealed_replica_is_ended_with_the_lease(tmp_path: Path) -> None:
     await instance.open()
     assert instance.replica is not None
     assert isinstance(instance._type, Recording)
-    instance.replica.take(ReplicaStep("r", 2, "seal"))
+    instance.replica.submit(ReplicaStep("r", 2, "seal"))
     while not host.replicas or host.replicas[-1].number < 2:
         host.moved.clear()
         await host.moved.wait()
@@ -146,7 +146,7 @@ class WithoutData(Recording):
 async def test_replica_whose_data_are_missing_is_reported_as_incomplete(tmp_path: Path) -> None:
     host = QuietHost()
     host.replica_directory = tmp_path
-    host.replica_file("r").write_bytes(encode(Remembered(number=2, complete=True, data="data")))
+    host.replica_file("r").write_bytes(encode(SavedReplicaState(number=2, complete=True, data="data")))
     instance = Instance(Open("r", "t", "r", {}), WithoutData, {}, host)
     await instance.open()
     while not host.replicas:
@@ -165,15 +165,15 @@ async def test_previous_primary_uses_the_properties_that_changed_while_it_was_on
     assert isinstance(instance._type, Recording)
     instance._type.may_continue.set()
     instance.token, instance.promotion = 3, Promotion(1, (), 0)
-    instance.handle_event(phases.OnlineWanted())
+    instance.handle_event(phases.OnlineRequested())
     await instance._type.leads.wait()
-    instance.change(spec, {"port": 2})
+    instance.update_spec(spec, {"port": 2})
     assert instance.properties == {"port": 1}
     instance.handle_event(phases.TerminateRequested("moved"))
     await instance.offline_event.wait()
     assert instance.properties == {"port": 2}
-    instance.change(spec, {"port": 3})
-    instance.handle_event(phases.OnlineWanted())
+    instance.update_spec(spec, {"port": 3})
+    instance.handle_event(phases.OnlineRequested())
     assert instance.properties == {"port": 3}
     await instance.close()
 
@@ -203,10 +203,10 @@ async def test_new_replica_reports_data_without_using_them_and_then_a_lasting_pr
             host.moved.clear()
             await host.moved.wait()
         assert ("position" in instance._type.calls) == (number > 1)
-        instance.replica.take(ReplicaStep("r", number, "seal"))
+        instance.replica.submit(ReplicaStep("r", number, "seal"))
     assert host.replicas[0].has_data
     assert [report.problem[:15] for report in host.replicas[:3]] == ["", "", "a wrong setting"]
-    assert len(repr(host.known_secrets.hide_in_report(host.replicas[2]))) < 3_000, (
+    assert len(repr(host.known_secrets.mask_report(host.replicas[2]))) < 3_000, (
         "the text goes into the cluster database"
     )
     await instance.close()
@@ -245,7 +245,7 @@ async def copying(directory: Path) -> AsyncIterator[tuple[Callable[..., Awaitabl
     host = QuietHost()
     host.replica_directory = directory
     if not host.replica_file("r").exists():
-        host.replica_file("r").write_bytes(encode(Remembered(number=2, complete=True, data="data")))
+        host.replica_file("r").write_bytes(encode(SavedReplicaState(number=2, complete=True, data="data")))
     instance = Instance(Open("r", "t", "r", {}), Copying, {}, host)
     await instance.open()
     assert isinstance(instance._type, Copying)
@@ -259,7 +259,7 @@ async def copying(directory: Path) -> AsyncIterator[tuple[Callable[..., Awaitabl
 
     async def take(step: ReplicaStep) -> ReplicaReport:
         assert instance.replica is not None
-        instance.replica.take(step)
+        instance.replica.submit(step)
         return await next_report()
 
     await next_report()
@@ -318,13 +318,13 @@ async def test_primary_that_does_not_answer_keeps_its_members(tmp_path: Path) ->
     """Otherwise the cluster records that the primary works alone, and no replica may take over when it fails."""
     host = QuietHost()
     host.replica_directory = tmp_path
-    host.replica_file("r").write_bytes(encode(Remembered(number=2, complete=True, data="data")))
+    host.replica_file("r").write_bytes(encode(SavedReplicaState(number=2, complete=True, data="data")))
     instance = Instance(Open("r", "t", "r", {}), Unanswering, {}, host)
     await instance.open()
     assert isinstance(instance._type, Recording)
     instance._type.may_continue.set()
     instance.token, instance.promotion = 3, Promotion(1, ("node2",), 1)
-    instance.handle_event(phases.OnlineWanted())
+    instance.handle_event(phases.OnlineRequested())
     while len(reports := [one for one in host.replicas if one.since is not None]) < 2:
         host.moved.clear()
         await host.moved.wait()
@@ -350,7 +350,7 @@ async def test_data_are_adopted_once_also_if_the_host_restarts(tmp_path: Path) -
         await instance.open()
         assert instance.replica is not None
         assert isinstance(instance._type, Adopting)
-        instance.replica.take(ReplicaStep("r", 2, "adopt", adoption=host_channel.Adoption(1, "/new")))
+        instance.replica.submit(ReplicaStep("r", 2, "adopt", adoption=host_channel.Adoption(1, "/new")))
         while instance.replica._step is not None or not host.replicas or not host.replicas[-1].adoption:
             host.moved.clear()
             await host.moved.wait()

@@ -80,7 +80,7 @@ def test_all_running_resources_must_end_when_the_lease_expires(watched: Watched)
 
 @pytest.mark.conformance("RM-05")
 def test_call_counts_as_hanging_as_soon_as_its_time_limit_is_over(watched: Watched) -> None:
-    with watched.calls.running("r", "is_alive", 7.0):
+    with watched.calls.track("r", "is_alive", 7.0):
         call = watched.calls.longest()
         assert call is not None
         assert watched.keeper.find_hanging_call(call.since_s + 7.0) is None
@@ -91,7 +91,7 @@ def test_call_counts_as_hanging_as_soon_as_its_time_limit_is_over(watched: Watch
 @pytest.mark.parametrize("blocks", [True, False], ids=["blocks the host", "waits"])
 def test_start_keeps_other_resources_waiting_no_longer_than_its_time_limit(watched: Watched, blocks: bool) -> None:
     """A start may take long, but not block the event loop. The limit counts from the first ping without an answer."""
-    with watched.calls.running("r", "online", 7.0, pending=True):
+    with watched.calls.track("r", "online", 7.0, pending=True):
         call = watched.calls.longest()
         assert call is not None
         pinged_s = call.since_s + PING_INTERVAL_S

@@ -53,7 +53,7 @@ async def resource(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIter
     made, path = Resource(), tmp_path / "r.sock"
     monkeypatch.setenv("QUORATE_SOCKET", str(path))
     async with await asyncio.start_unix_server(made.serve, path):
-        made.instance.handle_event(phases.OnlineWanted())
+        made.instance.handle_event(phases.OnlineRequested())
         await made.host.until_state(ReportedState.STARTING)
         yield made
         await made.instance.close()
@@ -78,7 +78,7 @@ async def test_program_that_waits_for_the_stop_runs_until_it_has_finished(resour
     await asyncio.to_thread(cluster.ready)
     await resource.host.until_state(ReportedState.ONLINE)
     assert not waiting.done()
-    resource.instance.handle_event(phases.OfflineWanted(OfflineReason.REQUEST))
+    resource.instance.handle_event(phases.OfflineRequested(OfflineReason.REQUEST))
     await waiting
     (program,) = resource.host.processes.started
     assert program.running

@@ -87,7 +87,7 @@ def open_regular(directory: int, name: str, flags: int, mode: int = 0o600) -> in
 def write_file(directory: int, name: str, data: bytes, mode: int = 0o600, *, durable: bool = True) -> None:
     """Atomically write `data` to the file `name` in an open directory. Raises OSError and UnsafePath.
 
-    A symlink is replaced, not followed. Without `lasting`, fsync is skipped: faster, but a power loss can lose the
+    A symlink is replaced, not followed. Without `durable`, fsync is skipped: faster, but a power loss can lose the
     file.
     """
     with contextlib.suppress(FileNotFoundError):

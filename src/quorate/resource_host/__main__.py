@@ -15,7 +15,7 @@ from pathlib import Path
 from quorate.adapters.process.capabilities import NEVER_NEEDED
 from quorate.adapters.process.kernel import drop_capabilities
 from quorate.resource_host.runner import Runner
-from quorate.resource_host.running_loop import RunningLoop
+from quorate.resource_host.running_loop import PausableLoop
 from quorate.resource_host.settings import HostSettings
 from quorate.wire.host_channel import EXIT_USAGE
 from quorate.wire.lease_page import BadLeasePage
@@ -74,7 +74,7 @@ async def _serve(settings: HostSettings) -> None:
     status = 0
     try:
         runner = Runner(settings)
-        sys.stdout = sys.stderr = runner.known_secrets.standard_error()
+        sys.stdout = sys.stderr = runner.known_secrets.masked_stderr()
         if not settings.stop:
             await runner.run()
         elif failures := await runner.stop_agents():
@@ -90,5 +90,5 @@ async def _serve(settings: HostSettings) -> None:
 if __name__ == "__main__":
     with contextlib.suppress(OSError):  # a container may forbid the call
         drop_capabilities(NEVER_NEEDED)  # resource programs regain all capabilities when they start
-    with asyncio.Runner(loop_factory=RunningLoop) as loop:
+    with asyncio.Runner(loop_factory=PausableLoop) as loop:
         loop.run(_serve(_settings(sys.argv[1:])))

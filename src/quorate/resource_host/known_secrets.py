@@ -24,9 +24,9 @@ if TYPE_CHECKING:
 
 KEPT_VALUES: Final = 4
 """How many values of one property are masked. A program can still be using a previous value."""
-LOG_TEXT_LIMIT: Final = 500
+MAX_LOG_LENGTH: Final = 500
 """The maximum length of a log line from a resource type, in characters (behaviours 04 §4)."""
-DETAIL_LIMIT: Final = 2000
+MAX_DETAIL_LENGTH: Final = 2000
 """The maximum length of a resource's status detail, in characters."""
 _NOTHING: Final = SecretMask()
 
@@ -57,28 +57,28 @@ class SecretRegistry:
         """Return the mask for one resource's messages. A clone instance shares the mask of its stored resource id."""
         return self._masks.get(stored_id(resource_id), _NOTHING)
 
-    def hide_all(self, text: str) -> str:
+    def mask_all(self, text: str) -> str:
         """Return `text` with the secrets of all resources masked. Only root may see the result."""
         for mask in tuple(self._masks.values()):
             text = mask.mask(text)
         return text
 
-    def hide_in_report(self, report: channel.Report) -> channel.Report:
+    def mask_report(self, report: channel.Report) -> channel.Report:
         """Return a report with its human-readable fields masked, and then truncated."""
         match report:
             case channel.State():
-                return self._hide_in_state(report)
+                return self._mask_state(report)
             case channel.InventoryReport():
-                return replace(report, states=tuple(map(self._hide_in_state, report.states)))
+                return replace(report, states=tuple(map(self._mask_state, report.states)))
             case channel.LogRecord():
-                return replace(report, text=self._shown(report.resource_id, report.text, LOG_TEXT_LIMIT))
+                return replace(report, text=self._mask_and_truncate(report.resource_id, report.text, MAX_LOG_LENGTH))
             case channel.ReplicaReport():
-                hide = partial(self._shown, report.resource_id)
+                hide = partial(self._mask_and_truncate, report.resource_id)
                 texts: dict[str, Any] = {name: hide(getattr(report.details, name)) for name in DETAIL_TEXTS}
                 details = replace(report.details, **texts)
                 return replace(report, problem=hide(report.problem), details=details)
             case channel.CommandRefused():
-                return replace(report, detail=self._shown(report.resource_id, report.detail))
+                return replace(report, detail=self._mask_and_truncate(report.resource_id, report.detail))
             case channel.ControlAnswer() | channel.RequestToCluster():
                 return report  # a response does not name its resource (see `mask_response`); requests are data
             case _ as unreachable:
@@ -88,25 +88,25 @@ class SecretRegistry:
         """Return a resource's response with secrets masked in its problem, and in its body if that is a string."""
         hide = self.mask_of(resource_id).mask
         body = hide(response.body) if isinstance(response.body, str) else response.body
-        return replace(response, body=body, problem=self._shown(resource_id, response.problem))
+        return replace(response, body=body, problem=self._mask_and_truncate(resource_id, response.problem))
 
-    def _hide_in_state(self, state: channel.State) -> channel.State:
-        hide = partial(self._shown, state.resource_id)
+    def _mask_state(self, state: channel.State) -> channel.State:
+        hide = partial(self._mask_and_truncate, state.resource_id)
         check = state.check and replace(state.check, problem=hide(state.check.problem))
-        found = hide(state.found, LOG_TEXT_LIMIT)
+        found = hide(state.found, MAX_LOG_LENGTH)
         return replace(state, detail=hide(state.detail), locked=hide(state.locked), found=found, check=check)
 
-    def _shown(self, resource_id: str, text: str, limit: int = DETAIL_LIMIT) -> str:
+    def _mask_and_truncate(self, resource_id: str, text: str, limit: int = MAX_DETAIL_LENGTH) -> str:
         return self.mask_of(resource_id).mask_and_truncate(text, limit)
 
-    def standard_error(self) -> io.TextIOWrapper:
+    def masked_stderr(self) -> io.TextIOWrapper:
         """Return a stderr stream that masks all secrets, for tracebacks and `print` calls in a type."""
         return io.TextIOWrapper(
-            io.BufferedWriter(_HidingLog(self)), encoding="utf-8", errors="backslashreplace", line_buffering=True
+            io.BufferedWriter(_MaskingStderr(self)), encoding="utf-8", errors="backslashreplace", line_buffering=True
         )
 
 
-class _HidingLog(io.RawIOBase):
+class _MaskingStderr(io.RawIOBase):
     def __init__(self, secrets: SecretRegistry) -> None:
         self._secrets = secrets
 
@@ -120,5 +120,5 @@ class _HidingLog(io.RawIOBase):
 
     @override
     def write(self, data: Buffer, /) -> int:
-        os.write(2, self._secrets.hide_all(bytes(data).decode(errors="replace")).encode())
+        os.write(2, self._secrets.mask_all(bytes(data).decode(errors="replace")).encode())
         return memoryview(data).nbytes

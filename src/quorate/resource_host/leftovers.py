@@ -12,16 +12,16 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import Final
 
 from quorate.resource_host.facilities.holdings import HandlesClient
-from quorate.resource_host.facilities.start_notes import AgentAction, StartNote, StartNotes
-from quorate.resource_host.type_code import readable
+from quorate.resource_host.facilities.start_notes import AgentAction, StartMarker, StartMarkers
+from quorate.resource_host.type_code import safe_text
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.wire import host_channel as channel
 from quorate.wire.holdings import OtherHandle
 
-STOP_AGAIN_S: Final = 2.0
-MAX_STOPS: Final = 16
+STOP_RETRY_S: Final = 2.0
+MAX_CONCURRENT_STOPS: Final = 16
 """The maximum number of agents that stop concurrently after the lease has expired."""
 
 RunAgent = Callable[[channel.Open, AgentAction], Awaitable[str]]
@@ -32,9 +32,13 @@ class Leftovers:
     """Finds and stops the leftovers of agents for one resource host. `report` sends a message to the daemon."""
 
     def __init__(
-        self, notes: StartNotes, handles: HandlesClient, run_agent: RunAgent, report: Callable[[channel.Report], None]
+        self,
+        markers: StartMarkers,
+        handles: HandlesClient,
+        run_agent: RunAgent,
+        report: Callable[[channel.Report], None],
     ) -> None:
-        self._notes = notes
+        self._markers = markers
         self._handles = handles
         self._run_agent = run_agent
         self._report = report
@@ -43,45 +47,49 @@ class Leftovers:
 
     async def search(self, command: channel.Search) -> channel.ControlAnswer:
         """Return what is left of a resource after the search. Stop it only if it has a start marker."""
-        note = await in_thread(self._notes.read, command.resource_id)
-        spec = note.spec if note is not None else command.spec
+        marker = await in_thread(self._markers.read, command.resource_id)
+        spec = marker.spec if marker is not None else command.spec
         try:
-            if note is not None and command.may_stop:
-                await self._stop(note)
+            if marker is not None and command.may_stop:
+                await self._stop(marker)
             elif spec is not None:
                 return channel.ControlAnswer(command.request_id, await self._run_agent(spec, "probe"))
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
-            if note is not None:
-                return channel.ControlAnswer(command.request_id, problem=readable(problem))
+            if marker is not None:
+                return channel.ControlAnswer(command.request_id, problem=safe_text(problem))
         return channel.ControlAnswer(command.request_id, "")
 
-    async def _stop(self, note: StartNote) -> None:
-        resource_id = note.spec.resource_id
-        if found := await self._run_agent(note.spec, "stop if found"):
+    async def _stop(self, marker: StartMarker) -> None:
+        resource_id = marker.spec.resource_id
+        if found := await self._run_agent(marker.spec, "stop if found"):
             words = f"it was left over on this node, and is stopped now: {found}"
             self._report(channel.LogRecord(resource_id, "warning", words, boot_time_s()))
         await self._handles.release(resource_id, OtherHandle(resource_id))
-        self._notes.delete(resource_id)
+        self._markers.delete(resource_id)
 
     async def stop_without_lease(self, resources: Iterable[str]) -> list[str]:
         """Stop the agents of these resources: groups concurrently, each group in this order. Return the failures.
 
         The start markers are kept, because the sentinel may die before it has the result.
         """
-        failures, groups, turns = list[str](), defaultdict[str, list[channel.Open]](list), asyncio.Semaphore(MAX_STOPS)
+        failures, groups, semaphore = (
+            list[str](),
+            defaultdict[str, list[channel.Open]](list),
+            asyncio.Semaphore(MAX_CONCURRENT_STOPS),
+        )
         for resource_id in resources:
-            if (note := self._notes.read(resource_id)) is None:
+            if (marker := self._markers.read(resource_id)) is None:
                 failures.append(f"resource {resource_id} is no OCF agent; only a reboot undoes what it has changed")
             else:
-                groups[note.spec.group].append(note.spec)
+                groups[marker.spec.group].append(marker.spec)
 
         async def stop(specs: list[channel.Open]) -> None:
             for spec in specs:
                 try:
-                    async with turns:
+                    async with semaphore:
                         await self._run_agent(spec, "undo")
                 except Exception as problem:  # noqa: BLE001 - a type may raise anything
-                    failures.append(f"resource {spec.group}/{spec.name} does not stop: {readable(problem)}")
+                    failures.append(f"resource {spec.group}/{spec.name} does not stop: {safe_text(problem)}")
                     return  # its next stop may need the resources that were started before it
 
         async with asyncio.TaskGroup() as tasks:
@@ -89,25 +97,25 @@ class Leftovers:
                 tasks.create_task(stop(specs), name=f"stop {group}")
         return failures
 
-    def stop_after_crash(self, note: StartNote) -> asyncio.Task[None]:
+    def stop_after_crash(self, marker: StartMarker) -> asyncio.Task[None]:
         """Start stopping a resource that a dead host has left. The task finishes when the resource has stopped."""
-        self._show(note, channel.ReportedState.STOPPING, "ending: its resource host has exited")
-        return start_task(self._stop_at_last(note), f"stop {note.spec.resource_id}")
+        self._report_state(marker, channel.ReportedState.STOPPING, "ending: its resource host has exited")
+        return start_task(self._stop_with_retry(marker), f"stop {marker.spec.resource_id}")
 
-    async def _stop_at_last(self, note: StartNote) -> None:
+    async def _stop_with_retry(self, marker: StartMarker) -> None:
         while True:
             try:
-                await self._stop(note)
+                await self._stop(marker)
                 break
             except Exception as problem:  # noqa: BLE001 - a type may raise anything
-                self._show(note, channel.ReportedState.UNABLE_TO_STOP, readable(problem))
-            await asyncio.sleep(STOP_AGAIN_S)
-        self._show(note, channel.ReportedState.FAILED, "its resource host has exited")
-        del self.stopping[note.spec.resource_id]
+                self._report_state(marker, channel.ReportedState.UNABLE_TO_STOP, safe_text(problem))
+            await asyncio.sleep(STOP_RETRY_S)
+        self._report_state(marker, channel.ReportedState.FAILED, "its resource host has exited")
+        del self.stopping[marker.spec.resource_id]
 
-    def _show(self, note: StartNote, state: channel.ReportedState, detail: str) -> None:
-        resource_id = note.spec.resource_id
+    def _report_state(self, marker: StartMarker, state: channel.ReportedState, detail: str) -> None:
+        resource_id = marker.spec.resource_id
         shown = self.stopping.get(resource_id)
         if shown is None or (shown.state, shown.detail) != (state, detail):
-            self.stopping[resource_id] = channel.State(resource_id, note.token, state, detail, boot_time_s())
+            self.stopping[resource_id] = channel.State(resource_id, marker.token, state, detail, boot_time_s())
             self._report(self.stopping[resource_id])

@@ -23,7 +23,7 @@ from quorate.resource_host.facilities.addresses import HostedAddresses
 from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.facilities.mounts import find_source
 from quorate.resource_host.facilities.units import HostedUnits
-from quorate.resource_host.type_code import call_type, readable
+from quorate.resource_host.type_code import call_type, safe_text
 from quorate.resources import UnknownType, find_type
 from quorate.runtime.overriding import override
 from quorate.sdk.memory import (
@@ -38,11 +38,11 @@ from quorate.sdk.memory import (
 )
 
 MAX_CHECKS: Final = 20
-TEXT_LIMIT: Final = 300
+MAX_TEXT_LENGTH: Final = 300
 """The maximum length of a check's text, in characters."""
 
 
-class _VisibleUnits(MemoryUnits):
+class _ReadOnlyUnits(MemoryUnits):
     """Shows the systemd units of this node, but cannot start or stop them."""
 
     def __init__(self, world: World, units: HostedUnits) -> None:
@@ -62,7 +62,7 @@ class _VisibleUnits(MemoryUnits):
         return await self._units.running(unit)
 
 
-class _VisibleMounts(MemoryMounts):
+class _ReadOnlyMounts(MemoryMounts):
     """Finds the disks of this node, but cannot mount or unmount them."""
 
     @override
@@ -70,7 +70,7 @@ class _VisibleMounts(MemoryMounts):
         return await find_source(name)
 
 
-class _LookingContext(RecordingContext):
+class _ReadOnlyContext(RecordingContext):
     """A context whose facilities can inspect this node, but refuse to change it."""
 
     def __init__(self, request: PreflightRequest) -> None:
@@ -80,9 +80,9 @@ class _LookingContext(RecordingContext):
         table = AddressTable(None)
         table.neighbours = Neighbours(ignores_probes=True)  # all possible owners probe the address at the same time
         self.addresses = HostedAddresses("", table, handles, lambda: False, self.log)
-        self.units = _VisibleUnits(world, HostedUnits("", handles, lambda: False))
+        self.units = _ReadOnlyUnits(world, HostedUnits("", handles, lambda: False))
         self.processes = MemoryProcesses(world)
-        self.mounts = _VisibleMounts(world)
+        self.mounts = _ReadOnlyMounts(world)
         self.reservations = MemoryReservations(world)
         self.stored_values = MemoryValues()
         self.authority = MemoryAuthority()
@@ -91,17 +91,17 @@ class _LookingContext(RecordingContext):
 async def _run_checks(request: PreflightRequest) -> PreflightResult:
     try:
         kind = find_type(request.type)
-        checks = await call_type(kind(_LookingContext(request)).check_node)
+        checks = await call_type(kind(_ReadOnlyContext(request)).check_node)
         checks = (*checks, *path_checks(kind.manifest.properties, request.properties))
         return PreflightResult(checks=tuple(map(_limited, checks[:MAX_CHECKS])))
     except UnknownType as problem:
         return PreflightResult(unusable=_short(problem))
     except Exception as problem:  # noqa: BLE001 - the code of the type can raise anything
-        return PreflightResult(unusable=_short(f"its check has failed: {readable(problem)}"))
+        return PreflightResult(unusable=_short(f"its check has failed: {safe_text(problem)}"))
 
 
 def _short(what: object) -> str:
-    return SecretMask().mask_and_truncate(readable(what), TEXT_LIMIT)  # a preflight check gets no secrets
+    return SecretMask().mask_and_truncate(safe_text(what), MAX_TEXT_LENGTH)  # a preflight check gets no secrets
 
 
 def _limited(check: NodeCheck) -> NodeCheck:
@@ -113,8 +113,8 @@ def main() -> None:
     with contextlib.suppress(OSError):  # make this process the OOM killer's first choice
         Path("/proc/self/oom_score_adj").write_text("1000")
     request = decode(sys.stdin.buffer.read(), PreflightRequest, "question")
-    with os.fdopen(os.dup(1), "wb") as stdout, open(os.devnull, "wb") as nothing:  # noqa: PTH123 - a device
-        os.dup2(nothing.fileno(), 1)
+    with os.fdopen(os.dup(1), "wb") as stdout, open(os.devnull, "wb") as devnull:  # noqa: PTH123 - a device
+        os.dup2(devnull.fileno(), 1)
         stdout.write(encode(asyncio.run(_run_checks(request))))
     os._exit(0)
 

@@ -19,28 +19,28 @@ RECOVERY_S: Final = 5.0
 """The time allowed for an election, a new iSCSI session, or recording that a primary runs alone."""
 
 
-class Outages:
+class OutageDetector:
     """Tracks until when failed checks are expected on this node. Times are seconds since boot."""
 
     def __init__(self) -> None:
         self._gaps_s = deque([math.inf] * SAMPLES, SAMPLES)
         self._outage_gap_s = math.inf
         self._renewed_s = self._lease_until_s = 0.0
-        self._calm_s = self._deadline_s = -math.inf
+        self._recovered_s = self._deadline_s = -math.inf
 
-    def note_lease(self, now_s: float, left_s: float) -> None:
+    def record_lease(self, now_s: float, left_s: float) -> None:
         """Record the remaining lease time. The watchdog thread calls this several times a second."""
         gap_s, lease_s = now_s - self._renewed_s, self._lease_until_s - self._renewed_s
         if gap_s > self._outage_gap_s:
-            if self._renewed_s > self._calm_s:  # outages in quick succession share one deadline
+            if self._renewed_s > self._recovered_s:  # outages in quick succession share one deadline
                 self._deadline_s = self._renewed_s + 2 * lease_s + RECOVERY_S
             # TCP backs off exponentially, so a connection can stay stalled for as long again.
-            self._calm_s = max(self._calm_s, now_s + min(gap_s, lease_s) + RECOVERY_S)
+            self._recovered_s = max(self._recovered_s, now_s + min(gap_s, lease_s) + RECOVERY_S)
         if left_s and abs(now_s + left_s - self._lease_until_s) > 0.001:
             self._gaps_s.append(gap_s)
             self._outage_gap_s = max(MIN_GAP_S, MISSED_RENEWALS * sorted(self._gaps_s)[SAMPLES // 2])
             self._renewed_s, self._lease_until_s = now_s, now_s + left_s
 
-    def excuses(self, began_s: float) -> bool:
+    def may_have_affected(self, began_s: float) -> bool:
         """Return True if an outage may have caused the failure of a check that started at this time."""
-        return began_s < min(self._calm_s, self._deadline_s)
+        return began_s < min(self._recovered_s, self._deadline_s)

@@ -23,19 +23,19 @@ from typing import Final
 from quorate.adapters.process.requests import CGROUP_VARIABLE
 from quorate.adapters.program_groups import HOSTS, LimitsUnavailable, initial_controllers
 
-PROCESSES: Final = 200
+MAX_PROCESSES: Final = 200
 """The maximum number of processes and threads of the host, including those that the type's code spawns."""
-MEMORY_BYTES: Final = 1 << 30
+MAX_MEMORY_BYTES: Final = 1 << 30
 """The RLIMIT_DATA of each process. If the code needs more, it gets a MemoryError."""
-NAME: Final = "quorate-type-"
+CGROUP_PREFIX: Final = "quorate-type-"
 """The name prefix of these cgroups."""
-OLD_S: Final = 60.0
+STALE_AFTER_S: Final = 60.0
 """The age at which an empty cgroup counts as stale rather than new."""
 KILL_TIMEOUT_S: Final = 1.0
 """The timeout for killed processes to exit."""
 
 
-class OwnCode:
+class TypeLimits:
     """Limits and cleans up the processes that one resource type's code spawns directly."""
 
     def __init__(self, record: Path) -> None:
@@ -43,7 +43,7 @@ class OwnCode:
 
         `record` is the file that names the cgroup for the next host of this name.
         """
-        self._group: Path | None = None
+        self._cgroup: Path | None = None
         self._record = record
         self._is_active = False
         with contextlib.suppress(OSError):
@@ -51,66 +51,66 @@ class OwnCode:
             _kill_processes(previous)
             previous.rmdir()
         _, hard = resource.getrlimit(resource.RLIMIT_DATA)
-        resource.setrlimit(resource.RLIMIT_DATA, (MEMORY_BYTES, hard))
+        resource.setrlimit(resource.RLIMIT_DATA, (MAX_MEMORY_BYTES, hard))
         with contextlib.suppress(OSError, LimitsUnavailable):
             parent = initial_controllers().parent("pids")
-            _remove_old_groups(parent)
+            _remove_stale_cgroups(parent)
             home = parent / HOSTS if (parent / HOSTS).exists() else parent
-            group = parent / f"{NAME}{uuid.uuid4().hex}"
-            group.mkdir()
-            record.write_text(str(group))
-            (group / "pids.max").write_text(str(PROCESSES))
+            cgroup = parent / f"{CGROUP_PREFIX}{uuid.uuid4().hex}"
+            cgroup.mkdir()
+            record.write_text(str(cgroup))
+            (cgroup / "pids.max").write_text(str(MAX_PROCESSES))
             os.environ[CGROUP_VARIABLE] = str(home / "cgroup.procs")
-            (group / "cgroup.procs").write_text("0")
-            self._group = group
+            (cgroup / "cgroup.procs").write_text("0")
+            self._cgroup = cgroup
 
-    def note_state(self, *, active: bool) -> int:
+    def set_active(self, *, active: bool) -> int:
         """Record whether the resource is active. When it goes offline, kill the processes that its type has spawned.
 
         Return the number of killed processes.
         """
         was_active, self._is_active = self._is_active, active
-        return _kill_processes(self._group) if was_active and not active and self._group is not None else 0
+        return _kill_processes(self._cgroup) if was_active and not active and self._cgroup is not None else 0
 
     def close(self) -> None:
         """Kill the processes and remove the cgroup, because this host is exiting."""
-        if self._group is not None:
+        if self._cgroup is not None:
             with contextlib.suppress(OSError):
-                _kill_processes(self._group)
+                _kill_processes(self._cgroup)
                 Path(os.environ[CGROUP_VARIABLE]).write_text("0")
-                self._group.rmdir()
-                if self._record.read_text() == str(self._group):  # after an upgrade, the file belongs to the next host
+                self._cgroup.rmdir()
+                if self._record.read_text() == str(self._cgroup):  # after an upgrade, the file belongs to the next host
                     self._record.unlink()
 
 
-def _remove_old_groups(parent: Path) -> None:
+def _remove_stale_cgroups(parent: Path) -> None:
     """Remove the cgroups of hosts that were killed and never restarted. Cgroups with processes stay."""
-    for group in parent.glob(f"{NAME}*"):
+    for cgroup in parent.glob(f"{CGROUP_PREFIX}*"):
         with contextlib.suppress(OSError):
-            if time.time() > group.stat().st_mtime + OLD_S:  # noqa: TID251 - as in the times of files
-                group.rmdir()
+            if time.time() > cgroup.stat().st_mtime + STALE_AFTER_S:  # noqa: TID251 - as in the times of files
+                cgroup.rmdir()
 
 
-def _kill_processes(group: Path) -> int:
+def _kill_processes(cgroup: Path) -> int:
     """Kill all processes in a cgroup except this one, and return their number. Raises OSError."""
-    pids_max = (group / "pids.max").read_text()
-    (group / "pids.max").write_text("0")  # no process can fork meanwhile
+    pids_max = (cgroup / "pids.max").read_text()
+    (cgroup / "pids.max").write_text("0")  # no process can fork meanwhile
     killed: set[int] = set()
-    unread: set[int] = set()
+    unreaped: set[int] = set()
     deadline_s = time.monotonic() + KILL_TIMEOUT_S
     try:
         while time.monotonic() < deadline_s:
-            others = {int(pid) for pid in (group / "cgroup.procs").read_text().split()} - {os.getpid()}
+            others = {int(pid) for pid in (cgroup / "cgroup.procs").read_text().split()} - {os.getpid()}
             for pid in others:
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(pid, signal.SIGKILL)  # noqa: TID251 - of its own control group
             killed |= others
-            unread = {pid for pid in unread | others if not _reap(pid)}
-            if not others and not unread:
+            unreaped = {pid for pid in unreaped | others if not _reap(pid)}
+            if not others and not unreaped:
                 break
             time.sleep(0.001)
     finally:
-        (group / "pids.max").write_text(pids_max)
+        (cgroup / "pids.max").write_text(pids_max)
     return len(killed)
 
 

@@ -11,7 +11,7 @@ from quorate.resource_host.lifecycle.instance import Instance
 from quorate.wire.host_channel import FailureKind
 from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, json_response, refusal
 
-FORWARDED: Final = ("/v1/keys", "/v1/locks", "/v1/node-attributes/", "/v1/pacemaker-status")
+FORWARDED_PREFIXES: Final = ("/v1/keys", "/v1/locks", "/v1/node-attributes/", "/v1/pacemaker-status")
 """The path prefixes that the daemon handles."""
 
 
@@ -38,18 +38,18 @@ class ProgramApi:
             case "PUT", "/v1/ready":
                 if request.text:
                     instance.log(f"a program is ready: {request.text}")
-                reports.ready()
+                reports.set_ready()
             case "PUT", "/v1/progress":
                 instance.handle_event(phases.Progress(request.text))
             case "PUT", "/v1/failed":
                 reason = f"a program has reported a failure: {request.text or 'no reason given'}"
-                reports.failed(reason)
+                reports.set_failed(reason)
                 instance.handle_event(phases.FailureReported(FailureKind.GENERAL, reason))
             case "GET", "/v1/stopping":
                 await reports.wait_for_stop()
             case "PUT", "/v1/finished":
-                reports.finished()
-            case _, path if path.startswith(FORWARDED):
+                reports.set_finished()
+            case _, path if path.startswith(FORWARDED_PREFIXES):
                 return await self._forward(instance, request)
             case method, path:
                 return refusal(404, error("program_path_unknown", method=method, path=path))

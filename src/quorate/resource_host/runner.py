@@ -39,7 +39,7 @@ from quorate.resource_host.facilities.of_resource import Facilities
 from quorate.resource_host.facilities.processes import HostedProcesses
 from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.resource_host.facilities.reservations import HostedReservations
-from quorate.resource_host.facilities.start_notes import AgentAction, StartNotes
+from quorate.resource_host.facilities.start_notes import AgentAction, StartMarkers
 from quorate.resource_host.facilities.stored_values import HostedValues
 from quorate.resource_host.facilities.units import HostedUnits
 from quorate.resource_host.known_secrets import SecretRegistry
@@ -47,13 +47,13 @@ from quorate.resource_host.leftovers import Leftovers
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.lifecycle.instance import SEARCH_SUFFIX, Instance
-from quorate.resource_host.outages import Outages
-from quorate.resource_host.own_code import OwnCode
+from quorate.resource_host.outages import OutageDetector
+from quorate.resource_host.own_code import TypeLimits
 from quorate.resource_host.program_answers import ProgramApi
 from quorate.resource_host.server import Connection, Server
 from quorate.resource_host.service_requests import DaemonRequests
 from quorate.resource_host.settings import HostSettings
-from quorate.resource_host.type_code import readable
+from quorate.resource_host.type_code import safe_text
 from quorate.resource_host.watchdog_thread import WatchdogThread
 from quorate.resources import UnknownType, find_type, is_agent
 from quorate.runtime.clock import boot_time_s, count_pauses, paused_s
@@ -100,30 +100,30 @@ class Runner:
         self._tasks: set[asyncio.Task[None]] = set()
         self._stopping = asyncio.Event()
         self._launcher = Launcher(settings.lease)
-        self._own_code: OwnCode | None = None
+        self._type_limits: TypeLimits | None = None
         if settings.name.startswith(OWN_PREFIX):  # after starting the helper, which must not inherit these limits
-            self._own_code = OwnCode(settings.socket.with_suffix(".group"))
+            self._type_limits = TypeLimits(settings.socket.with_suffix(".group"))
         self._handles = HandlesClient(settings.name, settings.handles)
         self._watchdog_thread = WatchdogThread(
             asyncio.get_running_loop(),
             self.calls,
             lease,
             settings.socket.with_suffix(".offender"),
-            self._lease_over,
-            self.catch_up,
+            self._on_lease_expired,
+            self.handle_resume,
         )
         self._addresses = AddressTable(settings.guard)
-        self.outages = Outages()
-        self._watchdog_thread.periodic_calls += [self.outages.note_lease, self._addresses.refresh]
+        self.outages = OutageDetector()
+        self._watchdog_thread.periodic_calls += [self.outages.record_lease, self._addresses.refresh]
         self._requests = DaemonRequests(
             lambda request: self._server.send_to_newest(request)  # noqa: PLW0108 - created below
         )
         self._server = Server(
-            self.inventory, self._command, self._requests.on_connected, self.known_secrets.hide_in_report
+            self.inventory, self._command, self._requests.on_connected, self.known_secrets.mask_report
         )
         self._sockets: dict[str, ProgramSocket] = {}
         """The socket of each resource through which its programs reach the cluster."""
-        self.start_notes = StartNotes(settings.start_notes, settings.socket.parent, settings.name)
+        self.start_notes = StartMarkers(settings.start_notes, settings.socket.parent, settings.name)
         self._leftovers = Leftovers(self.start_notes, self._handles, self._run_agent, self._server.broadcast)
         self.secret_keys: SecretKeys = read_keyring_file(settings.secret_keys)
 
@@ -134,9 +134,9 @@ class Runner:
             loop.add_signal_handler(number, self._stopping.set)
         self._watchdog_thread.start()
         try:
-            for note in self.start_notes.of_dead_host():
+            for note in self.start_notes.left_by_dead_host():
                 if note.changes_more:
-                    self._before_commands(note.spec.resource_id, self._leftovers.stop_after_crash(note))
+                    self._block_commands(note.spec.resource_id, self._leftovers.stop_after_crash(note))
             await self._server.start(self._settings.socket)
             await self._stopping.wait()
             for instance in self._instances.values():
@@ -152,8 +152,8 @@ class Runner:
             await self._server.stop(self._settings.socket)
             self._handles.close()
             self._addresses.close()
-            if self._own_code is not None:
-                self._own_code.close()
+            if self._type_limits is not None:
+                self._type_limits.close()
 
     async def stop_agents(self) -> list[str]:
         """Only stop the agents that the settings name (decision 0270). Return the failures."""
@@ -198,21 +198,21 @@ class Runner:
         """Send a line to the cluster log."""
         self._server.broadcast(channel.LogRecord(resource_id.removesuffix(SEARCH_SUFFIX), level, text, boot_time_s()))
 
-    def held(self, resource_id: str, *, held: bool) -> None:
+    def set_active(self, resource_id: str, *, active: bool) -> None:
         """Tell the watchdog thread whether the resource must be terminated when the lease expires."""
-        (self._watchdog_thread.add_resource if held else self._watchdog_thread.remove_resource)(resource_id)
-        if not held:
+        (self._watchdog_thread.add_resource if active else self._watchdog_thread.remove_resource)(resource_id)
+        if not active:
             self._sockets[resource_id].close()
-        if self._own_code is not None and (killed := self._own_code.note_state(active=held)):
+        if self._type_limits is not None and (killed := self._type_limits.set_active(active=active)):
             message = f"the resource type had started {killed} processes without context.processes; they were killed"
             self.log(resource_id, "warning", message)
 
-    async def register_other_changes(self, instance: Instance) -> None:
+    async def register_side_effects(self, instance: Instance) -> None:
         """Notify the sentinel that the resource may change its node in ways that only its type can undo."""
         if instance.kind.manifest.changes_more:
             await self._handles.register(instance.resource_id, OtherHandle(instance.resource_id))
 
-    async def release_other_changes(self, instance: Instance) -> None:
+    async def release_side_effects(self, instance: Instance) -> None:
         """Notify the sentinel that the type has undone all of the resource's changes."""
         if instance.kind.manifest.changes_more:
             await self._handles.release(instance.resource_id, OtherHandle(instance.resource_id))
@@ -247,25 +247,31 @@ class Runner:
             socket,
             lambda: self.known_secrets.mask_of(instance.spec.resource_id).parts,
         )
-        on_wait = instance.note_network_wait
+        on_wait = instance.report_network_wait
         addresses = HostedAddresses(
             resource_id, self._addresses, self._handles, lease_is_valid, log_output, on_wait, self.outages
         )
         units = HostedUnits(resource_id, self._handles, lease_is_valid)
         send_request = functools.partial(self._requests.request, instance)
         mounts = HostedMounts(
-            resource_id, self._handles, lease_is_valid, log_output, send_request, instance.note_disk_hang, self.outages
+            resource_id,
+            self._handles,
+            lease_is_valid,
+            log_output,
+            send_request,
+            instance.report_disk_hang,
+            self.outages,
         )
         self._cleanups[resource_id] = (processes.kill_all, units.kill_all, mounts.cut_all, addresses.remove_all)
         reservations = HostedReservations(resource_id, lease_is_valid, log_output)
         authority = DerivedCa(resource_id, instance.spec.node, self._settings.heartbeat_keys.read_bytes)
         return Facilities(processes, addresses, units, mounts, reservations, HostedValues(send_request), authority)
 
-    def catch_up(self) -> None:
+    def handle_resume(self) -> None:
         """Terminate the resources that the sentinel killed during a suspension, before they appear to have failed."""
         if self._lease is not None and (total_s := paused_s()) != self._paused_s:
             self._paused_s = total_s
-            self._lease_over(frozenset(self._instances) - self._lease.kept())
+            self._on_lease_expired(frozenset(self._instances) - self._lease.kept())
 
     def release_locks(self, instance: Instance) -> None:
         """Release the locks that the programs of a resource have taken."""
@@ -280,7 +286,7 @@ class Runner:
     # ----------------------------------------------------------------------------------------------------------
 
     def _command(self, command: channel.Command, connection: Connection) -> None:
-        self.catch_up()
+        self.handle_resume()
         match command:
             case channel.Inventory():
                 connection.send(self.inventory())
@@ -322,9 +328,9 @@ class Runner:
         async def answer() -> None:
             self._respond(connection, command.resource_id, await self._leftovers.search(command))
 
-        self._before_commands(command.resource_id, start_task(answer(), f"search {command.resource_id}"))
+        self._block_commands(command.resource_id, start_task(answer(), f"search {command.resource_id}"))
 
-    def _before_commands(self, resource_id: str, task: asyncio.Task[None]) -> None:
+    def _block_commands(self, resource_id: str, task: asyncio.Task[None]) -> None:
         """Make all further commands for a resource wait until a task has finished."""
         self._opening[resource_id] = task
         task.add_done_callback(lambda _: self._opening.pop(resource_id))
@@ -356,7 +362,7 @@ class Runner:
         if opening is not None:
             opening.add_done_callback(lambda _: self._replica_step(command))
         elif instance is not None and instance.replica is not None:
-            instance.replica.take(command)
+            instance.replica.submit(command)
 
     def _close(self, command: channel.Close) -> None:
         opening = self._opening.get(command.resource_id)
@@ -409,11 +415,11 @@ class Runner:
                 instance.token, given = command.token, command.promotion
                 if given is not None:
                     instance.promotion = Promotion(given.generation, given.members, given.copies, given.reached)
-                instance.handle_event(phases.OnlineWanted())
+                instance.handle_event(phases.OnlineRequested())
             case channel.Offline():
                 instance.token = command.token
                 instance.moves_to = command.moves_to
-                instance.handle_event(phases.OfflineWanted(command.reason))
+                instance.handle_event(phases.OfflineRequested(command.reason))
             case channel.Terminate():
                 instance.token = command.token
                 instance.handle_event(phases.TerminateRequested("killed on request"))
@@ -430,11 +436,11 @@ class Runner:
             return
         try:
             timeout_s = max(MIN_IMPORT_TIMEOUT_S, command.deadlock_timeout_ms / 1000)
-            with self.calls.running(command.resource_id, "import", timeout_s):
+            with self.calls.track(command.resource_id, "import", timeout_s):
                 kind = find_type(command.type_name)
             properties = complete_properties(kind.manifest, command.properties, command.secrets)
         except UnknownType as problem:
-            self._refuse(command, channel.RefusalCode.TYPE_UNKNOWN, readable(problem))
+            self._refuse(command, channel.RefusalCode.TYPE_UNKNOWN, safe_text(problem))
             return
         except Refused as problem:
             self._refuse(command, channel.RefusalCode.PROPERTIES_INVALID, str(problem))
@@ -443,13 +449,13 @@ class Runner:
         if previous is not None and previous.kind is not kind and not self._can_replace(previous, command):
             self._refuse(command, channel.RefusalCode.BUSY, "the resource is open with another type; close it first")
         elif previous is not None and previous.kind is kind:
-            previous.change(command, properties)
+            previous.update_spec(command, properties)
             self.report(previous.state())
         else:
             try:
                 instance = Instance(command, kind, properties, self)
             except (Exception, SystemExit) as problem:  # noqa: BLE001 - a type may raise anything
-                self._refuse(command, channel.RefusalCode.OPEN_FAILED, readable(problem))
+                self._refuse(command, channel.RefusalCode.OPEN_FAILED, safe_text(problem))
                 return
             opening = start_task(self._finish_open(instance, previous), f"open {command.resource_id}")
             self._opening[command.resource_id] = opening
@@ -460,7 +466,7 @@ class Runner:
             async with self._reading[command.type_name]:  # the first result is cached for all resources of the agent
                 await in_thread(find_type, command.type_name)
         except UnknownType as problem:
-            self._refuse(command, channel.RefusalCode.TYPE_UNKNOWN, readable(problem))
+            self._refuse(command, channel.RefusalCode.TYPE_UNKNOWN, safe_text(problem))
             return
         finally:
             del self._opening[command.resource_id]
@@ -469,7 +475,7 @@ class Runner:
     def _can_replace(self, previous: Instance, command: channel.Open) -> bool:
         """Return True if a resource is offline and alone in this host, and only the code of its type has changed."""
         is_offline = previous.resource.phase is phases.Phase.OFFLINE
-        return self._own_code is not None and is_offline and previous.spec.type_name == command.type_name
+        return self._type_limits is not None and is_offline and previous.spec.type_name == command.type_name
 
     def _has_new_code(self, instance: Instance) -> bool:
         """Return True if the type's code has changed, and the resource can switch to the new code."""
@@ -487,7 +493,7 @@ class Runner:
                 await previous.close()
             await instance.open()
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
-            self._refuse(instance.spec, channel.RefusalCode.OPEN_FAILED, readable(problem))
+            self._refuse(instance.spec, channel.RefusalCode.OPEN_FAILED, safe_text(problem))
         else:
             self._instances[instance.resource_id] = instance
             self.report(instance.state())
@@ -504,14 +510,14 @@ class Runner:
         name = type(command).__name__.lower()
         self._server.broadcast(channel.CommandRefused(command.resource_id, name, code, detail, token))
 
-    def _lease_over(self, resources: frozenset[str]) -> None:
+    def _on_lease_expired(self, resources: frozenset[str]) -> None:
         for instance in self._instances.values():
             if instance.resource_id in resources and instance.resource.phase is not phases.Phase.OFFLINE:
                 instance.handle_event(phases.TerminateRequested("this node's lease has expired"))
             elif instance.resource_id in resources and instance.replica is not None:
                 ending = start_task(instance.terminate_standby(), f"end standby {instance.resource_id}")
                 if instance.resource_id not in self._opening:  # the next command must not start it meanwhile
-                    self._before_commands(instance.resource_id, ending)
+                    self._block_commands(instance.resource_id, ending)
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         task = start_task(work, "command")

@@ -8,7 +8,7 @@ from quorate.runtime.clock import running_time_s
 from quorate.runtime.overriding import override
 
 
-class RunningLoop(asyncio.SelectorEventLoop):
+class PausableLoop(asyncio.SelectorEventLoop):
     """An event loop whose timers and timeouts, including those of resource types, exclude time spent suspended."""
 
     @override

@@ -1,7 +1,7 @@
 """The socket server through which the daemon sends commands to a resource host, and receives its reports.
 
 On each new connection, the resource host first sends the states of all its resources. It closes a connection if the
-daemon violates the protocol, or if the write buffer exceeds `BACKLOG_LIMIT_BYTES`. A daemon that reconnects gets all
+daemon violates the protocol, or if the write buffer exceeds `MAX_BACKLOG_BYTES`. A daemon that reconnects gets all
 states again.
 """
 
@@ -19,7 +19,7 @@ from typing import Final
 from quorate.runtime.overriding import override
 from quorate.wire.host_channel import BadFrame, Command, InventoryReport, Report, command_decoder, encode
 
-BACKLOG_LIMIT_BYTES: Final = 4 << 20
+MAX_BACKLOG_BYTES: Final = 4 << 20
 """The maximum write buffer size for one daemon.
 
 4 MiB hold several thousand states, so a daemon that is this far behind has hung."""
@@ -61,8 +61,8 @@ class Connection(asyncio.Protocol):
         """Send a report to this daemon. If the daemon is slow, the report is buffered."""
         if self._transport is None:
             return
-        self._transport.write(encode(self._server.hide_secrets(report)))
-        if self._transport.get_write_buffer_size() > BACKLOG_LIMIT_BYTES:
+        self._transport.write(encode(self._server.mask_secrets(report)))
+        if self._transport.get_write_buffer_size() > MAX_BACKLOG_BYTES:
             self.drop()
 
     def close(self) -> None:
@@ -84,9 +84,9 @@ class Server:
         inventory: Callable[[], InventoryReport],
         on_command: Callable[[Command, Connection], None],
         on_connected: Callable[[], None],
-        hide_secrets: Callable[[Report], Report],
+        mask_secrets: Callable[[Report], Report],
     ) -> None:
-        self.hide_secrets = hide_secrets
+        self.mask_secrets = mask_secrets
         self.inventory = inventory
         self.on_command = on_command
         self.on_connected = on_connected

@@ -18,7 +18,7 @@ from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, r
 
 RESPONSE_TIMEOUT_S: Final = 10.0
 """The response timeout. The daemon restarts in about two seconds."""
-REPEAT_S: Final = 0.1
+RETRY_DELAY_S: Final = 0.1
 """The delay before a request is retried because the daemon is not ready to handle it."""
 LOCKS: Final = "/v1/locks"
 
@@ -48,9 +48,9 @@ class DaemonRequests:
                     )
                     if response is not None:
                         if takes_lock and response.status == DONE.status:
-                            reports.note_lock(request.method, request.path.removeprefix(LOCKS).removeprefix("/"))
+                            reports.record_lock(request.method, request.path.removeprefix(LOCKS).removeprefix("/"))
                         return response
-                    await asyncio.sleep(REPEAT_S)
+                    await asyncio.sleep(RETRY_DELAY_S)
         return refusal(503, error("program_service_silent"))
 
     async def _request_once(self, message: RequestToCluster) -> ProgramAnswer | None:

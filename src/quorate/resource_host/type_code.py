@@ -16,7 +16,7 @@ from quorate.runtime.overriding import override
 
 Result = TypeVar("Result")
 
-UNMASKED_LIMIT: Final = 100_000
+MAX_UNMASKED_LENGTH: Final = 100_000
 """The maximum length of a text that the host keeps. `SecretRegistry` truncates it further after masking it."""
 
 
@@ -48,7 +48,7 @@ async def call_type(call: Callable[[], Awaitable[Result]]) -> Result:
         raise WrappedBaseException from cause
 
 
-def readable(what: object) -> str:
+def safe_text(what: object) -> str:
     """Convert a value that a resource type reports into a serializable string of limited length.
 
     For an exception without a message, return its repr.
@@ -57,10 +57,10 @@ def readable(what: object) -> str:
         text = str(what) or (repr(what) if isinstance(what, BaseException) else "")
     except Exception:  # noqa: BLE001 - the function __str__ of a resource type can raise anything
         text = type(what).__name__
-    return without_error_codes(text)[:UNMASKED_LIMIT].encode(errors="replace").decode()
+    return without_error_codes(text)[:MAX_UNMASKED_LENGTH].encode(errors="replace").decode()
 
 
-class Allowance:
+class RateLimiter:
     """A fixed-window rate limiter. It keeps a resource type that floods the host with reports from slowing the node."""
 
     def __init__(self, reports: int, period_s: float) -> None:
@@ -69,7 +69,7 @@ class Allowance:
         self._period_began_s = 0.0
         self._used = 0
 
-    def take(self) -> bool:
+    def allow(self) -> bool:
         """Count one report, and return True if it is within the limit."""
         now_s = boot_time_s()
         if now_s >= self._period_began_s + self._period_s:

@@ -49,7 +49,7 @@ PING_INTERVAL_S: Final = 0.5
 class WatchdogThread:
     """Makes the resource host exit if its event loop hangs.
 
-    When the lease expires, `on_lease_over` is called in the event loop with the ids of the resources to terminate.
+    When the lease expires, `on_lease_expired` is called in the event loop with the ids of the resources to terminate.
     `on_resumed` is called there after a suspension.
     """
 
@@ -59,14 +59,14 @@ class WatchdogThread:
         calls: CallTable,
         lease: LeaseReader | None,
         hanging_call_path: Path,
-        on_lease_over: Callable[[frozenset[str]], None],
+        on_lease_expired: Callable[[frozenset[str]], None],
         on_resumed: Callable[[], None] = lambda: None,
     ) -> None:
         self._loop = loop
         self._calls = calls
         self._lease = lease
         self._hanging_call_path = hanging_call_path
-        self._on_lease_over = on_lease_over
+        self._on_lease_expired = on_lease_expired
         self._on_resumed = on_resumed
         self._suspended_s = 0.0
         self._started_under: dict[str, int] = {}
@@ -141,21 +141,21 @@ class WatchdogThread:
             self._suspended_s = lease.suspended_s
             self._call_in_loop(self._on_resumed)
         waits_s = lease.lease_until_s + lease.freezing_s - now_s
-        over = frozenset(one for one, under in started.items() if waits_s <= 0 or under != lease.incarnation_hash)
-        self._lease_left_s = 0.0 if over else max(0.0, lease.lease_until_s - now_s)
-        if not over:
-            self._expired = over
+        expired = frozenset(one for one, under in started.items() if waits_s <= 0 or under != lease.incarnation_hash)
+        self._lease_left_s = 0.0 if expired else max(0.0, lease.lease_until_s - now_s)
+        if not expired:
+            self._expired = expired
             return max(waits_s, 0.001) if started else MAX_SLEEP_S
         if not self._expired:
             self._expired_since_s = now_s - lease.freezing_s
-        if over - self._expired:
-            self._call_in_loop(lambda: self._on_lease_over(over))
-        self._expired = over
+        if expired - self._expired:
+            self._call_in_loop(lambda: self._on_lease_expired(expired))
+        self._expired = expired
         if now_s > self._expired_since_s + lease.end_limit_s:
             _exit(
                 EXIT_LEASE_OVER,
                 lambda: _print_error(
-                    f"the lease has expired, but these resources are not stopped yet: {', '.join(sorted(over))}"
+                    f"the lease has expired, but these resources are not stopped yet: {', '.join(sorted(expired))}"
                 ),
             )
         return 0.005
@@ -173,7 +173,9 @@ class WatchdogThread:
         timeout_s = self._calls.shortest_timeout_s()
         if timeout_s is None or now_s <= self._ping_sent_s + timeout_s:
             return None
-        no_call = RunningCall(" ".join(self._calls.limits_s), "a task or callback", self._ping_sent_s, timeout_s, None)
+        no_call = RunningCall(
+            " ".join(self._calls.timeouts_s), "a task or callback", self._ping_sent_s, timeout_s, None
+        )
         return self._calls.longest() or no_call
 
     def _pong(self) -> None:

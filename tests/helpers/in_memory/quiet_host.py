@@ -8,11 +8,11 @@ from pathlib import Path
 from quorate.adapters import sealing
 from quorate.ports.secret_keys import SecretKeys
 from quorate.resource_host.facilities.of_resource import Facilities
-from quorate.resource_host.facilities.start_notes import StartNotes
+from quorate.resource_host.facilities.start_notes import StartMarkers
 from quorate.resource_host.known_secrets import SecretRegistry
 from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.lifecycle.instance import Instance, ResourceHost
-from quorate.resource_host.outages import Outages
+from quorate.resource_host.outages import OutageDetector
 from quorate.runtime.overriding import override
 from quorate.sdk.memory import (
     MemoryAddresses,
@@ -33,14 +33,14 @@ class QuietHost(ResourceHost):
 
     def __init__(self, secret_keys: SecretKeys | None = None) -> None:
         self.calls = CallTable()
-        self.outages = Outages()
+        self.outages = OutageDetector()
         self.known_secrets = SecretRegistry()
         self.secret_keys = secret_keys or sealing.read_keyring_text("")
         self.processes = MemoryProcesses(World())
         self.reports: list[State] = []
         self.replicas: list[ReplicaReport] = []
         self.replica_directory = Path("/nowhere")
-        self.start_notes = StartNotes(Path("/nowhere"), Path("/nowhere"), "quiet")
+        self.start_notes = StartMarkers(Path("/nowhere"), Path("/nowhere"), "quiet")
         self.logged: list[tuple[str, str]] = []
         self.moved = asyncio.Event()
 
@@ -57,7 +57,7 @@ class QuietHost(ResourceHost):
         self.moved.set()
 
     @override
-    def catch_up(self) -> None:
+    def handle_resume(self) -> None:
         pass
 
     @override
@@ -82,7 +82,7 @@ class QuietHost(ResourceHost):
         )
 
     @override
-    def held(self, resource_id: str, *, held: bool) -> None:
+    def set_active(self, resource_id: str, *, active: bool) -> None:
         pass
 
     @override
@@ -90,11 +90,11 @@ class QuietHost(ResourceHost):
         pass
 
     @override
-    async def register_other_changes(self, instance: Instance) -> None:
+    async def register_side_effects(self, instance: Instance) -> None:
         pass
 
     @override
-    async def release_other_changes(self, instance: Instance) -> None:
+    async def release_side_effects(self, instance: Instance) -> None:
         pass
 
     @override

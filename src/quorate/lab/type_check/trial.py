@@ -28,7 +28,7 @@ from quorate.model.base import Value, decode, encode
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
 from quorate.model.resources.resource_type import KERNEL_ENFORCED_KINDS, complete_properties, secret_values
-from quorate.resource_host.facilities.address_table import PROLONG_INTERVAL_S
+from quorate.resource_host.facilities.address_table import RENEW_INTERVAL_S
 from quorate.resources import find_type
 from quorate.resources.loading.own_types import load_from
 from quorate.runtime.clock import boot_time_s
@@ -336,9 +336,9 @@ class Trial:
     async def refresh_addresses(self) -> None:
         """Keep extending the lifetimes of addresses, as a resource host's watchdog thread does."""
         while True:
-            await asyncio.sleep(PROLONG_INTERVAL_S / 2)
+            await asyncio.sleep(RENEW_INTERVAL_S / 2)
             if self._context is not None:
-                self._context.address_table.refresh(boot_time_s(), PROLONG_INTERVAL_S)
+                self._context.address_table.refresh(boot_time_s(), RENEW_INTERVAL_S)
 
 
 def _invalid_value(definition: PropertyDefinition) -> PropertyValue:

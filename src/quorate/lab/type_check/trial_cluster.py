@@ -43,13 +43,13 @@ class TrialCluster:
             case "GET", "/v1/pacemaker-status":
                 return ProgramAnswer(body=pacemaker_status(_one_node(), "trial", ()))
             case "PUT", "/v1/ready":
-                self.reports.ready()
+                self.reports.set_ready()
             case "PUT", "/v1/failed":
-                self.reports.failed(f"a program has reported a failure: {request.text}")
+                self.reports.set_failed(f"a program has reported a failure: {request.text}")
             case "GET", "/v1/stopping":
                 await self.reports.wait_for_stop()
             case "PUT", "/v1/finished":
-                self.reports.finished()
+                self.reports.set_finished()
             case "PUT", "/v1/progress" | "/v1/disks":
                 pass
             case "GET", path if path == KEYS_PATH:

@@ -30,10 +30,10 @@ from quorate.runtime.clock import boot_time_s
 from quorate.sdk.facilities import HoldRefused
 from quorate.wire.lease_page import address_lifetime_s
 
-PROLONG_INTERVAL_S: Final = 2.0
+RENEW_INTERVAL_S: Final = 2.0
 MIN_CACHE_TTL_S: Final = 0.2
 """The minimum TTL of the cached interfaces and addresses."""
-READING_SHARE: Final = 0.05
+MAX_RELOAD_SHARE: Final = 0.05
 """The maximum fraction of time spent refreshing that cache, which is slow with hundreds of addresses."""
 
 
@@ -47,10 +47,10 @@ class AddressTable:
         self._guard_table = guard_table
         self._guard: AddressGuard | None = None
         self._route: RouteSocket | None = None
-        self._news: NetworkChangeSocket | None = None
+        self._change_socket: NetworkChangeSocket | None = None
         self._held: dict[InterfaceAddress, Callable[[str], object]] = {}
         self._lock = threading.Lock()  # the watchdog thread must not renew an address that the loop is deleting
-        self._prolonged_s = 0.0
+        self._renewed_s = 0.0
         self._lifetime_s = int(address_lifetime_s(0.0))
         self.neighbours = Neighbours()
         self._links: list[Link] = []
@@ -60,12 +60,12 @@ class AddressTable:
 
     def links(self) -> list[Link]:
         """Return the network interfaces of this node."""
-        self._read_again()
+        self._reload()
         return self._links
 
     def addresses(self) -> list[InterfaceAddress]:
         """Return the IP addresses of this node."""
-        self._read_again()
+        self._reload()
         return list(self._cached)
 
     def routes_from(self, address: str) -> list[StaticRoute]:
@@ -77,7 +77,7 @@ class AddressTable:
         restore_routes(routes)
         self._static_routes += [route for route in routes if route not in self._static_routes]
 
-    def _read_again(self) -> None:
+    def _reload(self) -> None:
         """Reload all routes, interfaces and addresses from the kernel, unless the cache is still fresh.
 
         A node can have hundreds of addresses that come online or are checked at the same time.
@@ -88,11 +88,11 @@ class AddressTable:
             with self._lock:
                 self._links, self._cached = self._routes().links(), dict.fromkeys(self._routes().addresses())
             ended_s = boot_time_s()
-            self._cached_until_s = ended_s + max(MIN_CACHE_TTL_S, (ended_s - began_s) / READING_SHARE)
+            self._cached_until_s = ended_s + max(MIN_CACHE_TTL_S, (ended_s - began_s) / MAX_RELOAD_SHARE)
 
     def is_present(self, address: InterfaceAddress) -> bool:
         """Return True if this node has the address on this interface."""
-        self._read_again()
+        self._reload()
         return address in self._cached
 
     def protect(self, address: str) -> None:
@@ -108,9 +108,9 @@ class AddressTable:
 
     def add(self, address: InterfaceAddress, on_loss: Callable[[str], object]) -> None:
         """Add an address to its interface, and monitor it. Raises OSError."""
-        if self._news is None:
-            self._news = NetworkChangeSocket(self._handle_news)
-            asyncio.get_running_loop().add_reader(self._news.fileno(), self._news.read)
+        if self._change_socket is None:
+            self._change_socket = NetworkChangeSocket(self._handle_change)
+            asyncio.get_running_loop().add_reader(self._change_socket.fileno(), self._change_socket.read)
         with self._lock:
             with contextlib.suppress(OSError):  # IPv4 only; without it, lost addresses are re-added
                 self._routes().promote_secondaries(address.interface_index)
@@ -135,9 +135,9 @@ class AddressTable:
     def refresh(self, now_s: float, lease_left_s: float) -> None:
         """Renew the lifetimes of the addresses if the lease is valid. The watchdog thread calls this periodically."""
         self._lifetime_s = int(address_lifetime_s(lease_left_s))
-        if not lease_left_s or not self._held or now_s < self._prolonged_s + PROLONG_INTERVAL_S:
+        if not lease_left_s or not self._held or now_s < self._renewed_s + RENEW_INTERVAL_S:
             return
-        self._prolonged_s = now_s
+        self._renewed_s = now_s
         with self._lock:
             for address in list(self._held):
                 with contextlib.suppress(OSError):  # the interface may be missing; health checks notice that
@@ -146,9 +146,9 @@ class AddressTable:
     def close(self) -> None:
         """Close all sockets."""
         self.neighbours.close()
-        if self._news is not None:
-            asyncio.get_running_loop().remove_reader(self._news.fileno())
-            self._news.close()
+        if self._change_socket is not None:
+            asyncio.get_running_loop().remove_reader(self._change_socket.fileno())
+            self._change_socket.close()
         for opened in (self._route, self._guard):
             if opened is not None:
                 opened.close()
@@ -158,8 +158,8 @@ class AddressTable:
             self._route = RouteSocket()
         return self._route
 
-    def _handle_news(self, news: NetworkChange) -> None:
-        match news:
+    def _handle_change(self, change: NetworkChange) -> None:
+        match change:
             case LinkChanged(index, has_link):
                 self._cached_until_s = 0.0
                 for address, on_loss in list(self._held.items()):

@@ -28,7 +28,7 @@ from quorate.adapters.kernel.neighbours import ANNOUNCE_AFTER_S
 from quorate.adapters.kernel.static_routes import StaticRoute
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.holdings import HandlesClient
-from quorate.resource_host.outages import Outages
+from quorate.resource_host.outages import OutageDetector
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_supervised, start_task
@@ -37,7 +37,7 @@ from quorate.wire.holdings import AddressHandle
 
 ANNOUNCE_INTERVAL_S: Final = 60.0
 """The interval between announcements. A neighbor may have learned a wrong MAC address without any sign here."""
-RESTORE_PAUSE_S: Final = 0.1
+RESTORE_DELAY_S: Final = 0.1
 """The delay before each attempt to re-add an address. It lets a network manager finish its own changes."""
 
 
@@ -66,11 +66,11 @@ class HostedAddresses(Addresses):
         lease_is_valid: Callable[[], bool],
         log: Callable[[str], None],
         on_wait: Callable[[bool], None] = lambda _: None,
-        outages: Outages | None = None,
+        outages: OutageDetector | None = None,
     ) -> None:
         """`on_wait` is called with whether any address is waiting to be re-added, whenever that may have changed."""
         self._on_wait = on_wait
-        self._outages = outages or Outages()
+        self._outages = outages or OutageDetector()
         self._resource_id = resource_id
         self._address_table = address_table
         self._handles = handles
@@ -95,7 +95,9 @@ class HostedAddresses(Addresses):
         chosen = chosen or links[own[0].interface_index]
         if not chosen.has_link:
             raise NoInterface(f"network interface {chosen.name} has no link")
-        lengths = (one.prefix_length for one in own if one.interface_index == chosen.index and _is_near(address, one))
+        lengths = (
+            one.prefix_length for one in own if one.interface_index == chosen.index and _shares_subnet(address, one)
+        )
         if not (prefix_length := prefix_length or next(lengths, 0)):
             raise NoInterface(f"{chosen.name} has no address in the subnet of {address}; set prefix_length")
         return ServiceAddress(address, prefix_length, chosen.index, chosen.name)
@@ -209,9 +211,11 @@ class HostedAddresses(Addresses):
         clock = asyncio.get_running_loop()
         began_s = clock.time()
         while True:
-            await asyncio.sleep(RESTORE_PAUSE_S)
+            await asyncio.sleep(RESTORE_DELAY_S)
             problem = await self._add_again(address, watch)
-            if not problem or (clock.time() - began_s >= watch.wait_s and not self._outages.excuses(boot_time_s())):
+            if not problem or (
+                clock.time() - began_s >= watch.wait_s and not self._outages.may_have_affected(boot_time_s())
+            ):
                 break
         del self._restorations[address]
         if problem:
@@ -249,7 +253,7 @@ class HostedAddresses(Addresses):
     def _in_subnet(self, address: ServiceAddress, interface_index: int) -> list[InterfaceAddress]:
         """Return an interface's addresses whose subnet contains this address, in the kernel's order."""
         found = (one for one in self._address_table.addresses() if one.interface_index == interface_index)
-        return [one for one in found if _is_near(address.address, one)]
+        return [one for one in found if _shares_subnet(address.address, one)]
 
     # ---------------------------------------------------------------- interfaces and neighbors
 
@@ -264,7 +268,7 @@ class HostedAddresses(Addresses):
         if any(link.name == network for link in links.values()):
             own = [entry for entry in own if links[entry.interface_index].name == network]
         elif not network and not prefix_length:
-            own = [entry for entry in own if _is_near(address, entry)]
+            own = [entry for entry in own if _shares_subnet(address, entry)]
         else:
             try:
                 subnet = ipaddress.ip_network(network or f"{address}/{prefix_length}", strict=False)
@@ -290,6 +294,6 @@ def _cancel(tasks: dict[ServiceAddress, asyncio.Task[None]], address: ServiceAdd
         task.cancel()
 
 
-def _is_near(address: str, own: InterfaceAddress) -> bool:
+def _shares_subnet(address: str, own: InterfaceAddress) -> bool:
     """Return True if an address is in the subnet of one of this node's addresses."""
     return ipaddress.ip_address(address) in ipaddress.ip_network((own.address, own.prefix_length), strict=False)

@@ -47,10 +47,10 @@ async def _devices_with(tag: str) -> list[str]:
         raise OSError(errno.EIO, message)
     if result.status not in {0, _NOT_FOUND}:
         raise OSError(errno.EIO, f"blkid {result.summary}")
-    return sorted(device for device in os.fsdecode(result.output).splitlines() if not _is_part(device))
+    return sorted(device for device in os.fsdecode(result.output).splitlines() if not _has_holders(device))
 
 
-def _is_part(device: str) -> bool:
+def _has_holders(device: str) -> bool:
     """Return True if another device is stacked on this one, as on a multipath path or a mirror leg."""
     number = device_number(device)
     return any(Path(f"/sys/dev/block/{os.major(number)}:{os.minor(number)}").glob("holders/*"))

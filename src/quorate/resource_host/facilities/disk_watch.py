@@ -12,7 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
-from quorate.resource_host.outages import Outages
+from quorate.resource_host.outages import OutageDetector
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_supervised, start_task
@@ -24,10 +24,10 @@ _WRITES_DONE: Final = (4, 11, 15)
 """The fields for completed writes, discards and flushes in a device's `stat` file (the kernel's block/stat.rst)."""
 
 
-class DiskWatch:
+class DiskMonitor:
     """Monitors one device until `stop`. `on_hang` is called with the reason whenever the device starts to hang."""
 
-    def __init__(self, path: str, timeout_s: float, outages: Outages, on_hang: Callable[[str], None]) -> None:
+    def __init__(self, path: str, timeout_s: float, outages: OutageDetector, on_hang: Callable[[str], None]) -> None:
         self.hang = ""
         """A message while the device hangs, or "" while it works."""
         self._path, self._timeout_s, self._outages, self._on_hang = path, timeout_s, outages, on_hang
@@ -51,7 +51,7 @@ class DiskWatch:
                 else:
                     waited_s += interval_s  # a stall of this process counts as only one interval
                 previous = writes
-                if waited_s >= self._timeout_s and not self.hang and not self._outages.excuses(boot_time_s()):
+                if waited_s >= self._timeout_s and not self.hang and not self._outages.may_have_affected(boot_time_s()):
                     self.hang = f"the disk {self._path} hangs: it has not responded for {self._timeout_s:g} s"
                     self._on_hang(self.hang)
         finally:

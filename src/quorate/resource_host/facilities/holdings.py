@@ -26,7 +26,7 @@ If the sentinel stops responding, the lease expires soon afterwards."""
 READ_BUFFER_BYTES: Final = 1 << 16
 """The read buffer size. If hundreds of addresses come online together, each event loop iteration is slow, so all
 responses must be read in a few iterations."""
-_LOOKS: Final = 5
+_TIMEOUT_SLICES: Final = 5
 """The number of slices into which the timeout is divided.
 
 On a busy machine, the resource host may stall although the response arrived long ago. Such a stall uses up only one
@@ -132,7 +132,7 @@ class HandlesClient:
 
 
 async def _wait_for(response: asyncio.Future[T]) -> T:
-    for _ in range(_LOOKS):
-        if (await asyncio.wait({response}, timeout=RESPONSE_TIMEOUT_S / _LOOKS))[0]:
+    for _ in range(_TIMEOUT_SLICES):
+        if (await asyncio.wait({response}, timeout=RESPONSE_TIMEOUT_S / _TIMEOUT_SLICES))[0]:
             return response.result()
     raise TimeoutError

@@ -30,10 +30,10 @@ from quorate.files.paths import locate_file
 from quorate.files.unmounting import unmount_all, with_submounts
 from quorate.model.base import encode
 from quorate.resource_host.facilities.device_names import find_device
-from quorate.resource_host.facilities.disk_watch import DiskWatch
+from quorate.resource_host.facilities.disk_watch import DiskMonitor
 from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.facilities.stored_values import refusal_message
-from quorate.resource_host.outages import Outages
+from quorate.resource_host.outages import OutageDetector
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.runtime.overriding import override
@@ -49,7 +49,7 @@ PROGRAM_TIMEOUT_S: Final = 86_400.0
 SERVER_TIMEOUT_S: Final = 5.0
 """The timeout for the server of a network file system to respond."""
 CHECK_INTERVAL_S: Final = 0.02
-HANG_CHECK_S: Final = 1.0
+HANG_CHECK_INTERVAL_S: Final = 1.0
 KILL_TIMEOUT_S: Final = 2.0
 """How long killed processes may take to exit before the file system is shut down regardless."""
 RELEASE_TIMEOUT_S: Final = 5.0
@@ -71,11 +71,11 @@ class HostedMounts(Mounts):
         log: Callable[[str], None],
         send_request: Callable[[ProgramRequest], Awaitable[ProgramAnswer]],
         on_stuck: Callable[[bool], None] = lambda _: None,
-        outages: Outages | None = None,
+        outages: OutageDetector | None = None,
     ) -> None:
         """`on_stuck` is called on each `cut` with whether a hung disk prevents it."""
-        self._on_stuck, self._outages = on_stuck, outages or Outages()
-        self._watch: DiskWatch | None = None
+        self._on_stuck, self._outages = on_stuck, outages or OutageDetector()
+        self._monitor: DiskMonitor | None = None
         self._send_request = send_request
         self._resource_id = resource_id
         self._handles = handles
@@ -108,7 +108,7 @@ class HostedMounts(Mounts):
         # Unmounting a file system that is left from an earlier lease writes its stale superblock. So unmount it before
         # this node takes over the last owner's reservation, while the disk still rejects that write.
         for device in devices:
-            path, handle, mounts = _look_at(device)
+            path, handle, mounts = _inspect_device(device)
             if mounts and all(map(file_systems.was_shut_down, mounts)):
                 await self._remove_mounts(path, handle)
 
@@ -116,14 +116,14 @@ class HostedMounts(Mounts):
     async def watch_disk(self, device: str, timeout_ms: int, on_hang: Callable[[str], None]) -> None:
         await self._stop_monitor()
         if timeout_ms:
-            self._watch = DiskWatch(file_systems.real_path(device), timeout_ms / 1000, self._outages, on_hang)
+            self._monitor = DiskMonitor(file_systems.real_path(device), timeout_ms / 1000, self._outages, on_hang)
 
     @override
     def disk_hang(self) -> str:
-        return self._watch.hang if self._watch is not None else ""
+        return self._monitor.hang if self._monitor is not None else ""
 
     async def _stop_monitor(self) -> None:
-        watch, self._watch = self._watch, None
+        watch, self._monitor = self._monitor, None
         if watch is not None:
             await watch.stop()
 
@@ -151,7 +151,7 @@ class HostedMounts(Mounts):
 
     @override
     async def mount(self, device: str, point: str, file_system: str, options: str, password: str = "") -> None:
-        path, handle, mounts = _look_at(device)
+        path, handle, mounts = _inspect_device(device)
         own = Path(await in_thread(os.path.realpath, point))  # only for comparison: a user can change it
         places = {mount.point for mount in mounts if not file_systems.was_shut_down(mount)}
         if places and (own not in places or Path("/") in places):
@@ -175,11 +175,11 @@ class HostedMounts(Mounts):
                 with contextlib.suppress(OSError):  # mount will report what is wrong with the device
                     await in_thread(file_systems.drop_cache, path)
                 if refusal := await _mount_on(directory, *args):
-                    refusal = await wrong_content(path, file_system) or refusal
+                    refusal = await diagnose_content(path, file_system) or refusal
             elif is_guarded:  # the mount helpers of network file systems look the directory up by name
                 refusal = await _run("mount", *args, str(place), descriptors=files)
             else:
-                refusal = await _mount_by_detour(directory, files, *args)
+                refusal = await _mount_via_staging(directory, files, *args)
         if refusal:
             raise MountFailed(f"{device} cannot be mounted: {refusal.replace(f'/proc/self/fd/{directory}/.', point)}")
         if not self._mounts(path):  # the sentinel would not find it
@@ -208,7 +208,7 @@ class HostedMounts(Mounts):
         work = start_task(self._cut(path), f"cut {path}", raises=Exception) if not self.disk_hang() else None
         try:
             while work is not None and not self.disk_hang():  # the disk can start to hang at any step
-                if (await asyncio.wait({work}, timeout=HANG_CHECK_S))[0]:
+                if (await asyncio.wait({work}, timeout=HANG_CHECK_INTERVAL_S))[0]:
                     work.result()
                     return
         finally:
@@ -341,7 +341,7 @@ class HostedMounts(Mounts):
             await self._handles.release(self._resource_id, handle)
 
 
-def _look_at(device: str) -> tuple[str, FileSystemHandle | NetworkFileSystemHandle, list[Mount]]:
+def _inspect_device(device: str) -> tuple[str, FileSystemHandle | NetworkFileSystemHandle, list[Mount]]:
     """Return a device's kernel path, its handle for the sentinel, and its mounts. Raises DeviceMissing."""
     path = file_systems.real_path(device)
     try:
@@ -358,7 +358,7 @@ async def find_source(name: str) -> str:
         raise DeviceMissing(f"this node cannot use {name}: {problem.strerror or problem}") from problem
 
 
-async def wrong_content(device: str, wanted: str) -> str:
+async def diagnose_content(device: str, wanted: str) -> str:
     """Describe what a disk contains instead of the expected file system, and the remedy. Return "" if it matches."""
     work = DiskWork(device, disk_ids.TIMEOUT_S)
     try:
@@ -442,18 +442,18 @@ async def _mount_on(directory: int, *args: str) -> str:
     return await _run("mount", "--no-canonicalize", *args, f"/proc/self/fd/{directory}/.", descriptors=(directory,))
 
 
-async def _mount_by_detour(directory: int, files: tuple[int, ...], *args: str) -> str:
+async def _mount_via_staging(directory: int, files: tuple[int, ...], *args: str) -> str:
     """Mount on a temporary root-owned directory, then bind-mount it to `directory`. Return the result of `_run`."""
-    detour = tempfile.mkdtemp(prefix="quorate-mount-", dir="/run")
+    staging = tempfile.mkdtemp(prefix="quorate-mount-", dir="/run")
     try:
-        refusal = await _run("mount", *args, detour, descriptors=files)
+        refusal = await _run("mount", *args, staging, descriptors=files)
         if not refusal:
-            refusal = await _mount_on(directory, "--bind", detour)
-            refusal = await _run("umount", "--no-canonicalize", "--internal-only", detour) or refusal
+            refusal = await _mount_on(directory, "--bind", staging)
+            refusal = await _run("umount", "--no-canonicalize", "--internal-only", staging) or refusal
         return refusal
     finally:
         with contextlib.suppress(OSError):  # after an interruption, `cut` removes the mount
-            Path(detour).rmdir()  # noqa: ASYNC240 - /run is in memory
+            Path(staging).rmdir()  # noqa: ASYNC240 - /run is in memory
 
 
 async def _run(*argv: str, descriptors: tuple[int, ...] = ()) -> str:

@@ -24,7 +24,7 @@ from quorate.adapters.process.sandbox import Sandbox as LaunchedSandbox
 from quorate.adapters.program_groups import Limits, LimitsUnavailable, ProgramCgroup, initial_controllers
 from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.facilities.program_socket import ProgramSocket
-from quorate.resource_host.facilities.sandbox_place import parent_of_sandboxes
+from quorate.resource_host.facilities.sandbox_place import sandbox_parent_cgroup
 from quorate.runtime.overriding import override
 from quorate.runtime.process_setup import resource_environment
 from quorate.runtime.tasks import start_task
@@ -113,15 +113,15 @@ class HostedSandbox(Sandbox):
 class HostedHeldProcess(HeldProcess):
     """A process outside any sandbox that is registered with the sentinel, so it is killed when the lease expires."""
 
-    def __init__(self, handle: int, on_end: Callable[[], None]) -> None:
-        self._handle = handle
+    def __init__(self, pidfd: int, on_end: Callable[[], None]) -> None:
+        self._pidfd = pidfd
         self._on_end = on_end
         self._ended = asyncio.Event()
-        asyncio.get_running_loop().add_reader(handle, self._on_exit)
+        asyncio.get_running_loop().add_reader(pidfd, self._on_exit)
 
     def _on_exit(self) -> None:
-        asyncio.get_running_loop().remove_reader(self._handle)
-        os.close(self._handle)
+        asyncio.get_running_loop().remove_reader(self._pidfd)
+        os.close(self._pidfd)
         self._ended.set()
         self._on_end()
 
@@ -138,7 +138,7 @@ class HostedHeldProcess(HeldProcess):
     async def kill(self) -> None:
         if self.running:
             with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(self._handle, signal.SIGKILL)  # noqa: TID251 - a held process
+                signal.pidfd_send_signal(self._pidfd, signal.SIGKILL)  # noqa: TID251 - a held process
         await self.wait()
 
 
@@ -170,12 +170,12 @@ class HostedProcesses(Processes):
         self._log = log
         self._releases: set[asyncio.Task[None]] = set()
         self._running: set[SandboxedProcess | HostedSandbox | HostedHeldProcess] = set()
-        self._limited = LimitedPrograms(resource_id)
+        self._limiter = ProgramLimiter(resource_id)
 
     @override
     async def start(self, program: Program, on_end: Callable[[ProgramEnd], None]) -> RunningProgram:
         self._check_lease()
-        limits = self._limited.limits_of(program)
+        limits = self._limiter.create_limits(program)
         registration = _Registration(self._resource_id, self._handles, self._check_lease)
         try:
             launch = self._launch(program, limits.procs_files)
@@ -202,7 +202,7 @@ class HostedProcesses(Processes):
         self._check_lease()
         registration = _Registration(self._resource_id, self._handles, self._check_lease)
         try:
-            if sees_machine and (parent := await parent_of_sandboxes()) is not None:
+            if sees_machine and (parent := await sandbox_parent_cgroup()) is not None:
                 opened = await self._launcher.open_machine_sandbox(parent, registration.register_cgroup)
             else:
                 opened = await self._launcher.open_sandbox(registration.register)
@@ -232,17 +232,17 @@ class HostedProcesses(Processes):
             on_end()
 
         try:
-            handle = os.pidfd_open(pid)
+            pidfd = os.pidfd_open(pid)
         except OSError as problem:
             raise HoldRefused(f"there is no process {pid}") from problem
         try:
             start_time = start_time_ticks(pid)
             # This fails if the start time belongs to a later process that has reused the PID.
-            signal.pidfd_send_signal(handle, 0)  # noqa: TID251 - a held process
+            signal.pidfd_send_signal(pidfd, 0)  # noqa: TID251 - a held process
         except OSError as problem:
-            os.close(handle)
+            os.close(pidfd)
             raise HoldRefused(f"process {pid} has exited") from problem
-        process = HostedHeldProcess(handle, ended)
+        process = HostedHeldProcess(pidfd, ended)
         self._running.add(process)
         try:
             await registration.register(pid, start_time)
@@ -253,7 +253,7 @@ class HostedProcesses(Processes):
 
     async def _call(self, sandbox: LaunchedSandbox, program: Program, timeout_ms: int) -> CallEnd:
         self._check_lease()
-        limits = self._limited.limits_of(program)
+        limits = self._limiter.create_limits(program)
         # The limits also apply to processes that the program leaves running.
         sandbox.ended.add_done_callback(lambda _: limits.remove())
         launch = self._launch(program, limits.procs_files)
@@ -377,13 +377,13 @@ class ProgramLimits:
             self._group.remove()
 
 
-class LimitedPrograms:
+class ProgramLimiter:
     """Creates the cgroups that limit the programs of one resource."""
 
     def __init__(self, resource_id: str) -> None:
         self._names = (f"quorate-{resource_id}-{number}" for number in itertools.count(1))
 
-    def limits_of(self, program: Program) -> ProgramLimits:
+    def create_limits(self, program: Program) -> ProgramLimits:
         """Create the cgroup for a program that is about to start. Raises CannotLimit."""
         limits = Limits(program.max_processes, program.max_memory_mib)
         if limits == Limits():

@@ -21,8 +21,8 @@ from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, refusal
 from quorate.wire.request_body import receive_body
 
 READ_TIMEOUT_S: Final = 10.0
-HEAD_LIMIT_BYTES: Final = 8_192
-BODY_LIMIT_BYTES: Final = 32_768
+MAX_HEADER_BYTES: Final = 8_192
+MAX_BODY_BYTES: Final = 32_768
 
 
 async def serve_request(
@@ -36,7 +36,7 @@ async def serve_request(
 
     Send nothing if the program closes the connection, or sends its request too slowly.
     """
-    http = h11.Connection(h11.SERVER, max_incomplete_event_size=HEAD_LIMIT_BYTES)
+    http = h11.Connection(h11.SERVER, max_incomplete_event_size=MAX_HEADER_BYTES)
     try:
         async with asyncio.timeout(READ_TIMEOUT_S):
             request = await _read(http, reader, writer, from_root=from_root)
@@ -46,19 +46,19 @@ async def serve_request(
         _send(http, writer, refusal(problem.error_status_hint, error("program_request_invalid", problem=problem)))
         return
     if request is None:
-        _send(http, writer, refusal(413, error("program_request_too_large", limit=BODY_LIMIT_BYTES)))
+        _send(http, writer, refusal(413, error("program_request_too_large", limit=MAX_BODY_BYTES)))
         return
     # A program that waits for a response may disconnect. Without this check, its connection would stay open.
-    answering = start_task(handler(request), "answer", raises=Exception)
-    closing = start_task(_until_left(writer), "end of the connection", raises=OSError)
+    handling = start_task(handler(request), "answer", raises=Exception)
+    closing = start_task(_wait_for_hangup(writer), "end of the connection", raises=OSError)
     try:
-        await asyncio.wait({answering, closing}, return_when=asyncio.FIRST_COMPLETED)
-        if answering.done():
-            _send(http, writer, answering.result())
+        await asyncio.wait({handling, closing}, return_when=asyncio.FIRST_COMPLETED)
+        if handling.done():
+            _send(http, writer, handling.result())
     finally:
-        answering.cancel()
+        handling.cancel()
         closing.cancel()
-        await asyncio.gather(answering, closing, return_exceptions=True)
+        await asyncio.gather(handling, closing, return_exceptions=True)
 
 
 async def _read(
@@ -70,7 +70,7 @@ async def _read(
         while (event := http.next_event()) is h11.NEED_DATA:
             if http.they_are_waiting_for_100_continue:
                 writer.write(http.send(h11.InformationalResponse(status_code=100, headers=[])) or b"")
-            http.receive_data(await reader.read(HEAD_LIMIT_BYTES))
+            http.receive_data(await reader.read(MAX_HEADER_BYTES))
         return event
 
     async def parts() -> AsyncGenerator[bytes]:
@@ -80,11 +80,11 @@ async def _read(
     if not isinstance(head := await next_event(), h11.Request):
         raise ConnectionResetError("the program has sent no request")
     async with contextlib.aclosing(parts()) as received:
-        body = await receive_body(received, BODY_LIMIT_BYTES)
+        body = await receive_body(received, MAX_BODY_BYTES)
     return None if body is None else _request(head, body, from_root=from_root)
 
 
-async def _until_left(writer: asyncio.StreamWriter) -> None:
+async def _wait_for_hangup(writer: asyncio.StreamWriter) -> None:
     """Wait until the program has fully closed its connection. Some programs only half-close it, and keep waiting."""
     loop, left = asyncio.get_running_loop(), asyncio.Event()
     if writer.is_closing():

@@ -20,7 +20,7 @@ from quorate.runtime.tasks import start_task
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 
 MAX_CONNECTIONS: Final = 16
-MAX_WAITING: Final = 1000
+LISTEN_BACKLOG: Final = 1000
 """The listen backlog. Beyond it, Linux immediately refuses nonblocking connects, such as curl's."""
 REQUESTS_PER_S: Final = 50
 """The average rate limit for the requests of one resource's programs."""
@@ -57,12 +57,12 @@ class ProgramSocket:
                 self._path.unlink(missing_ok=True)  # left over from a former resource host
                 listener.bind(str(self._path))
                 self._path.chmod(0o600)
-                listener.listen(MAX_WAITING)
+                listener.listen(LISTEN_BACKLOG)
             except OSError:
                 listener.close()
                 raise
             self._listener = listener
-            self._accept_again()
+            self._resume_accepting()
         return str(self._path)
 
     def close(self) -> None:
@@ -78,7 +78,7 @@ class ProgramSocket:
         for connection in self._connections:
             connection.cancel()
 
-    def _accept_again(self) -> None:
+    def _resume_accepting(self) -> None:
         """Accept the next connection when the limits permit it."""
         if self._listener is None:
             return
@@ -90,7 +90,7 @@ class ProgramSocket:
             return  # called again when a connection closes
         wait_s = self._next_s - loop.time()
         if wait_s > 0:
-            self._timer = loop.call_later(wait_s, self._accept_again)
+            self._timer = loop.call_later(wait_s, self._resume_accepting)
         else:
             loop.add_reader(self._listener, self._accept)
 
@@ -108,11 +108,11 @@ class ProgramSocket:
             task = start_task(self._serve(connection), f"request at {self._path.name}")
             self._connections.add(task)
             task.add_done_callback(self._forget)
-        self._accept_again()
+        self._resume_accepting()
 
     def _forget(self, connection: asyncio.Task[None]) -> None:
         self._connections.discard(connection)
-        self._accept_again()
+        self._resume_accepting()
 
     async def _serve(self, connection: socket.socket) -> None:
         from quorate.resource_host.facilities.program_http import serve_request  # most programs send no request

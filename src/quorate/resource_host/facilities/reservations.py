@@ -74,7 +74,7 @@ class HostedReservations(Reservations):
         key = self._keys.pop(path, None)
         if key is not None:
             try:
-                await in_thread(self._give_up, path, key)
+                await in_thread(self._release, path, key)
             except (OSError, ScsiProblem) as problem:
                 self._log(f"the reservation of {disk} stays until the next start of the resource: {problem}")
 
@@ -113,6 +113,6 @@ class HostedReservations(Reservations):
                 # The disk supports reservations, so it must not be used without one: both nodes could have a key now.
                 raise HoldRefused(f"{path} has failed while this node reserved it: {problem}") from problem
 
-    def _give_up(self, path: str, key: int) -> None:
+    def _release(self, path: str, key: int) -> None:
         with contextlib.closing(self._open_disk(path)) as disk:
             SharedDisk(disk).release(key)

@@ -16,7 +16,7 @@ _cached: list[Path | None] = []
 """The cached result, once there is one. All sandboxes of a host must be alike, because they read the same PID files."""
 
 
-async def parent_of_sandboxes() -> Path | None:
+async def sandbox_parent_cgroup() -> Path | None:
     """Return the parent cgroup for this host's `sees_machine` sandboxes. Raises CannotStart.
 
     Return None unless systemd kills that whole cgroup as soon as the sentinel, this process's parent, dies.

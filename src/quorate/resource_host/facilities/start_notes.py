@@ -23,7 +23,7 @@ AgentAction = Literal["probe", "stop if found", "undo"]
 """What an agent does about a resource that is not running in this host. *undo* calls `stop` regardless of `monitor`."""
 
 
-class StartNote(Value, frozen=True):
+class StartMarker(Value, frozen=True):
     """What a resource host needs to stop a resource that another host, or an earlier boot, has started."""
 
     spec: Open
@@ -37,73 +37,73 @@ class StartNote(Value, frozen=True):
     """The PID and start time of that host."""
 
 
-class StartNotes:
-    """The start markers of one node. `directory` is persistent, and `marks` is a directory that a reboot clears."""
+class StartMarkers:
+    """The start markers of one node. `directory` is persistent, and `volatile_directory` is a directory that a reboot clears."""
 
-    def __init__(self, directory: Path, marks: Path, host: str) -> None:
+    def __init__(self, directory: Path, volatile_directory: Path, host: str) -> None:
         self._directory = directory
-        self._marks = marks
+        self._volatile_directory = volatile_directory
         self._host = host
 
     def write(self, spec: Open, token: int, *, changes_more: bool) -> None:
         """Record that this host is starting a resource. Blocks on fsync. Raises OSError."""
-        note = StartNote(spec, token, changes_more, self._host, (os.getpid(), start_time_ticks(os.getpid())))
-        _write(self._mark(spec.resource_id), note)
+        marker = StartMarker(spec, token, changes_more, self._host, (os.getpid(), start_time_ticks(os.getpid())))
+        _write(self._volatile_path(spec.resource_id), marker)
         create_directory(self._directory, 0o700)
-        _write(self._directory / f"{spec.resource_id}{SUFFIX}", note, lasting=True)
+        _write(self._directory / f"{spec.resource_id}{SUFFIX}", marker, durable=True)
 
-    def update(self, spec: Open, at_once: set[str]) -> None:
-        """Update what `stop` needs: the properties in `at_once`, re-encrypted secrets, new disks. Raises OSError."""
-        if (note := self.read(spec.resource_id)) is None:
+    def update(self, spec: Open, live_properties: set[str]) -> None:
+        """Update what `stop` needs: the properties in `live_properties`, re-encrypted secrets, new disks. Raises OSError."""
+        if (marker := self.read(spec.resource_id)) is None:
             return
-        old = note.spec.secrets
+        old = marker.spec.secrets
         same = {name: one for name, one in spec.secrets.items() if name in old and old[name].set_by == one.set_by}
-        properties = {name: value for name, value in note.spec.properties.items() if name not in at_once}
-        properties |= {name: value for name, value in spec.properties.items() if name in at_once}
-        may_use_disk = note.spec.may_use_disk or spec.may_use_disk
-        started = replace(note.spec, properties=properties, secrets={**old, **same}, may_use_disk=may_use_disk)
-        _write(self._mark(spec.resource_id), replace(note, spec=started))
+        properties = {name: value for name, value in marker.spec.properties.items() if name not in live_properties}
+        properties |= {name: value for name, value in spec.properties.items() if name in live_properties}
+        may_use_disk = marker.spec.may_use_disk or spec.may_use_disk
+        started = replace(marker.spec, properties=properties, secrets={**old, **same}, may_use_disk=may_use_disk)
+        _write(self._volatile_path(spec.resource_id), replace(marker, spec=started))
 
     def delete(self, resource_id: str) -> None:
         """Delete the marker of a stopped resource. If that fails, the agent is merely called once more."""
-        for path in (self._directory / f"{resource_id}{SUFFIX}", self._mark(resource_id)):
+        for path in (self._directory / f"{resource_id}{SUFFIX}", self._volatile_path(resource_id)):
             with contextlib.suppress(OSError):
                 path.unlink()
 
-    def read(self, resource_id: str) -> StartNote | None:
+    def read(self, resource_id: str) -> StartMarker | None:
         """Return the marker of a resource, or None if there is no readable one."""
-        for path in (self._mark(resource_id), self._directory / f"{resource_id}{SUFFIX}"):
+        for path in (self._volatile_path(resource_id), self._directory / f"{resource_id}{SUFFIX}"):
             with contextlib.suppress(OSError, CorruptData):
-                return decode(path.read_bytes(), StartNote)
+                return decode(path.read_bytes(), StartMarker)
         return None
 
-    def of_dead_host(self) -> Iterator[StartNote]:
+    def left_by_dead_host(self) -> Iterator[StartMarker]:
         """Yield the markers that a dead host of this name has left since the last boot."""
         renamed = 0
         with contextlib.suppress(OSError, ValueError):
-            renamed = int((self._marks / f"{self._host}.pid").read_text())
+            renamed = int((self._volatile_directory / f"{self._host}.pid").read_text())
         for resource_id in noted_resources(self._directory):
-            note = self.read(resource_id) if self._mark(resource_id).exists() else None
+            marker = self.read(resource_id) if self._volatile_path(resource_id).exists() else None
             if (
-                note is not None
-                and (note.host == self._host or note.process[0] == renamed)
-                and not _runs(*note.process)
+                marker is not None
+                and (marker.host == self._host or marker.process[0] == renamed)
+                and not _is_running(*marker.process)
             ):
-                yield note  # after an upgrade, the earlier host keeps running under another name
+                yield marker  # after an upgrade, the earlier host keeps running under another name
 
-    def _mark(self, resource_id: str) -> Path:
-        return marker_path(self._marks, resource_id)
+    def _volatile_path(self, resource_id: str) -> Path:
+        return marker_path(self._volatile_directory, resource_id)
 
 
-def _write(path: Path, note: StartNote, *, lasting: bool = False) -> None:
+def _write(path: Path, marker: StartMarker, *, durable: bool = False) -> None:
     directory = os.open(path.parent, os.O_RDONLY | os.O_CLOEXEC)
     try:
-        write_file(directory, path.name, encode(note), durable=lasting)
+        write_file(directory, path.name, encode(marker), durable=durable)
     finally:
         os.close(directory)
 
 
-def _runs(pid: int, start_time: int) -> bool:
+def _is_running(pid: int, start_time: int) -> bool:
     try:
         return start_time_ticks(pid) == start_time
     except OSError:

@@ -32,17 +32,17 @@ class HostedValues(StoredValues):
         response = await self._send_request(ProgramRequest(method="GET", path=PREFIX + name, sender="type"))
         if response.status == HTTPStatus.NOT_FOUND:
             return None
-        _raise_refusal(response)
+        _raise_for_status(response)
         return response.body
 
     @override
     async def write(self, name: str, value: bytes | None) -> None:
         method = "DELETE" if value is None else "PUT"
         request = ProgramRequest(method=method, path=PREFIX + name, body=value or b"", sender="type")
-        _raise_refusal(await self._send_request(request))
+        _raise_for_status(await self._send_request(request))
 
 
-def _raise_refusal(response: ProgramAnswer) -> None:
+def _raise_for_status(response: ProgramAnswer) -> None:
     if response.status >= HTTPStatus.MULTIPLE_CHOICES:
         raise NotStored(refusal_message(response))
 

@@ -45,7 +45,7 @@ async def stop_completely(unit: str) -> None:
     path.unlink(missing_ok=True)
 
 
-async def _stop_at_last(unit: str) -> None:
+async def _stop_with_retry(unit: str) -> None:
     reported = ""
     while True:
         try:
@@ -58,4 +58,4 @@ async def _stop_at_last(unit: str) -> None:
 
 
 if __name__ == "__main__":
-    asyncio.run(_stop_at_last(sys.argv[1]))
+    asyncio.run(_stop_with_retry(sys.argv[1]))

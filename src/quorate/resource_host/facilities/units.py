@@ -35,10 +35,10 @@ from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.units import UnitFailed, UnitMissing, Units
 from quorate.wire.holdings import UnitHandle
 
-SETTLING_CHECK_S: Final = 0.005
-"""The initial delay before systemd is queried after a process of a unit has exited. It grows up to `SETTLING_S`,
+MIN_POLL_INTERVAL_S: Final = 0.005
+"""The initial delay before systemd is queried after a process of a unit has exited. It grows up to `MAX_POLL_INTERVAL_S`,
 because a unit may run stop commands."""
-SETTLING_S: Final = 0.5
+MAX_POLL_INTERVAL_S: Final = 0.5
 CLEAN_UP_TIMEOUT_S: Final = 5.0
 """How long systemd may clean up after a unit's main process has crashed. After that, the unit counts as failed."""
 JOURNAL_TIMEOUT_S: Final = 1.0
@@ -105,7 +105,7 @@ class HostedUnits(Units):
         if not status.runs or status.cgroup != handle.control_group:
             await self.kill(unit)
             raise UnitFailed(_why_not_active(unit, status))
-        if not form.needs_stop and _has_left(status):
+        if not form.needs_stop and _has_escaped_cgroup(status):
             await self.stop(unit)  # systemd knows the main process, and kills it
             raise UnitMissing(
                 f"the program of {unit} has left the cgroup of the unit, probably through su; "
@@ -198,7 +198,7 @@ class HostedUnits(Units):
         checks = 0
         while True:
             checks += 1
-            await asyncio.sleep(min(SETTLING_CHECK_S * checks, SETTLING_S))
+            await asyncio.sleep(min(MIN_POLL_INTERVAL_S * checks, MAX_POLL_INTERVAL_S))
             with contextlib.suppress(UnitFailed):  # systemd is busy, or is re-executing itself
                 status = await self._status(unit)
                 others_run = not before.main_pid and _processes_of(status)
@@ -227,7 +227,7 @@ def _processes_of(status: UnitStatus) -> list[int]:
     return processes_in(cgroup_directory(status.cgroup))
 
 
-def _has_left(status: UnitStatus) -> bool:
+def _has_escaped_cgroup(status: UnitStatus) -> bool:
     """Return True if a unit's main process has escaped into a login session, where killing the unit misses it."""
     try:
         groups = Path(f"/proc/{status.main_pid}/cgroup").read_text()
@@ -257,18 +257,18 @@ def _exit_reason(status: UnitStatus) -> str:
 async def _wait_for_any_exit(pids: list[int]) -> None:
     """Wait until one of these processes has exited. Return immediately if one already has, or if there are none."""
     loop, ended = asyncio.get_running_loop(), asyncio.Event()
-    handles: list[int] = []
+    pidfds: list[int] = []
     try:
         for pid in pids:
             try:
-                handles.append(os.pidfd_open(pid))
+                pidfds.append(os.pidfd_open(pid))
             except ProcessLookupError:
                 return
-            loop.add_reader(handles[-1], ended.set)
-        if handles:
+            loop.add_reader(pidfds[-1], ended.set)
+        if pidfds:
             await ended.wait()
     finally:
-        for handle in handles:
+        for pidfd in pidfds:
             with contextlib.suppress(OSError):
-                loop.remove_reader(handle)
-            os.close(handle)
+                loop.remove_reader(pidfd)
+            os.close(pidfd)

@@ -34,13 +34,13 @@ class CallTable:
     def __init__(self) -> None:
         self._calls: dict[int, RunningCall] = {}
         self._numbers = itertools.count()
-        self.limits_s: dict[str, float] = {}
+        self.timeouts_s: dict[str, float] = {}
         """The call timeout of each open resource.
 
         A type's task or callback can also block the event loop while none of its methods is running."""
 
     @contextmanager
-    def running(self, resource_id: str, call: str, timeout_s: float, *, pending: bool = False) -> Iterator[None]:
+    def track(self, resource_id: str, call: str, timeout_s: float, *, pending: bool = False) -> Iterator[None]:
         """Register a call for the duration of the `with` block."""
         now_s = running_time_s()
         number = next(self._numbers)
@@ -50,7 +50,7 @@ class CallTable:
         finally:
             del self._calls[number]
 
-    def cancelled(self, resource_id: str) -> None:
+    def mark_cancelled(self, resource_id: str) -> None:
         """Give a resource's pending calls a deadline, because they were canceled."""
         now_s = running_time_s()
         for number, call in list(self._calls.items()):
@@ -78,5 +78,5 @@ class CallTable:
 
         If no call is running, return the shortest timeout of all open resources, or None if there are none.
         """
-        running = [call.timeout_s for call in list(self._calls.values())]
-        return min(running or self.limits_s.copy().values(), default=None)
+        track = [call.timeout_s for call in list(self._calls.values())]
+        return min(track or self.timeouts_s.copy().values(), default=None)

@@ -22,7 +22,7 @@ from quorate.resource_host.known_secrets import SecretRegistry
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.lifecycle.program_reports import ProgramReports
-from quorate.resource_host.type_code import Allowance, readable
+from quorate.resource_host.type_code import RateLimiter, safe_text
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.authority import Authority
@@ -41,14 +41,14 @@ from quorate.sdk.stored_values import StoredValues
 from quorate.sdk.units import Units
 from quorate.wire.host_channel import FailureKind, Open
 
-LOG_LINES: Final = (1000, 10.0)
+LOG_RATE_LIMIT: Final = (1000, 10.0)
 """The rate limit for one resource's lines in the cluster log: a count, and a period in seconds."""
 
-PROGRESS_REPORTS: Final = (100, 1.0)
+PROGRESS_RATE_LIMIT: Final = (100, 1.0)
 """The rate limit for one resource's progress reports: a count, and a period in seconds."""
 
 
-class HostOfContext(Protocol):
+class ContextHost(Protocol):
     """The part of a resource host that a context needs."""
 
     calls: CallTable
@@ -60,7 +60,7 @@ class HostOfContext(Protocol):
         ...
 
 
-class InstanceOfContext(Protocol):
+class ContextInstance(Protocol):
     """The part of an instance that its resource type can reach through the context."""
 
     resource_id: str
@@ -83,11 +83,11 @@ class InstanceOfContext(Protocol):
 class InstanceContext(Context):
     """Implements the context that the resource type of one instance gets."""
 
-    def __init__(self, instance: InstanceOfContext, resource_host: HostOfContext, facilities: Facilities) -> None:
+    def __init__(self, instance: ContextInstance, resource_host: ContextHost, facilities: Facilities) -> None:
         self._instance = instance
         self._resource_host = resource_host
         self._facilities = facilities
-        self._progress_reports = Allowance(*PROGRESS_REPORTS)
+        self._progress_reports = RateLimiter(*PROGRESS_RATE_LIMIT)
 
     @property
     @override
@@ -138,7 +138,7 @@ class InstanceContext(Context):
             self._resource_host.known_secrets.add(spec.resource_id, name, parts)
         return value
 
-    async def read_secrets(self) -> None:
+    async def register_secrets(self) -> None:
         """Mask all of the resource's secrets from now on, including those that its type has not requested."""
         for name in tuple(self._instance.secrets):
             with contextlib.suppress(CannotComeOnlineAnywhere, CannotComeOnlineHere):  # the start reports this
@@ -206,19 +206,19 @@ class InstanceContext(Context):
 
     @override
     def report_progress(self, detail: str = "", step: int = 0) -> None:
-        detail = readable(detail)
+        detail = safe_text(detail)
         self._resource_host.calls.renew(self._instance.resource_id, (detail, step))
-        if self._progress_reports.take():
+        if self._progress_reports.allow():
             self._instance.handle_event(phases.Progress(detail, step))
 
     @override
     def report_failure(self, kind: Failure, detail: str) -> None:
-        self._instance.handle_event(phases.FailureReported(FailureKind(kind), readable(detail)))
+        self._instance.handle_event(phases.FailureReported(FailureKind(kind), safe_text(detail)))
 
     @override
     def suspect_failure(self, detail: str) -> None:
         self.log(f"the resource may have failed: {detail}", level="warning")
-        self._instance.handle_event(phases.Suspected())
+        self._instance.handle_event(phases.FailureSuspected())
 
     @override
     def clear_failure(self) -> None:
@@ -226,13 +226,13 @@ class InstanceContext(Context):
 
     @override
     def report_found(self, what: str) -> None:
-        self._instance.found = readable(what)
-        message = readable(f"already running on this node before the start: {what}")
+        self._instance.found = safe_text(what)
+        message = safe_text(f"already running on this node before the start: {what}")
         self._resource_host.log(self.resource_id, "warning", message)
 
     @override
     def lock(self, reason: str) -> None:
-        self._instance.handle_event(phases.Locked(readable(reason or "locked")))
+        self._instance.handle_event(phases.Locked(safe_text(reason or "locked")))
 
     @override
     def unlock(self) -> None:

@@ -12,8 +12,8 @@ from functools import partial
 from typing import Final, assert_never
 
 from quorate.model.resources.health_check import CheckResult, CommandCheck, HttpCheck, TcpCheck, parse_health_check
-from quorate.resource_host.outages import Outages
-from quorate.resource_host.type_code import Allowance, readable
+from quorate.resource_host.outages import OutageDetector
+from quorate.resource_host.type_code import RateLimiter, safe_text
 from quorate.runtime.clock import boot_time_s, paused_s, running_time_s
 from quorate.runtime.service_checks import connect_to, failure_reason, request_from
 from quorate.runtime.tasks import start_supervised
@@ -22,9 +22,9 @@ from quorate.wire.host_channel import Open
 
 STARTING_INTERVAL_S: Final = 1.0
 """The maximum interval between attempts while the resource starts, so that its readiness is noticed soon."""
-EXCUSED_PAUSE_S: Final = 1.0
+OUTAGE_RETRY_S: Final = 1.0
 """The delay before a check that failed during a network outage is retried."""
-NEW_PROBLEMS: Final = (5, 60.0)
+MESSAGE_RATE_LIMIT: Final = (5, 60.0)
 """The rate limit (count, seconds) for results that differ only in their message. Each one is written to etcd."""
 
 
@@ -32,15 +32,15 @@ class HealthCheckFailed(Exception):
     """Raised if a health check fails. The message says why."""
 
 
-class RepeatedCheck:
+class PeriodicCheck:
     """Owns the task that repeats one resource's health check. `changed` is called when `result` changes."""
 
-    def __init__(self, changed: Callable[[], None], outages: Outages) -> None:
+    def __init__(self, changed: Callable[[], None], outages: OutageDetector) -> None:
         self.result: CheckResult | None = None
         self._changed, self._outages = changed, outages
         self._task: asyncio.Task[None] | None = None
         self._settings: tuple[object, ...] = ()
-        self._new_problems = Allowance(*NEW_PROBLEMS)
+        self._new_problems = RateLimiter(*MESSAGE_RATE_LIMIT)
 
     def run(self, spec: Open, processes: Processes, online_since_s: float) -> None:
         """Run the check now and then periodically, unless it is already running with these settings.
@@ -71,11 +71,11 @@ class RepeatedCheck:
             has_passed = self.result is not None and self.result.has_passed
             is_starting = not has_passed and running_time_s() < start_ends_s
             before_s, began_s = paused_s(), boot_time_s()
-            problem = await try_health_check(spec, processes)
+            problem = await run_health_check(spec, processes)
             if problem and paused_s() != before_s:
                 continue  # a suspension has disturbed the check
-            if problem and self._outages.excuses(began_s):
-                await asyncio.sleep(EXCUSED_PAUSE_S)
+            if problem and self._outages.may_have_affected(began_s):
+                await asyncio.sleep(OUTAGE_RETRY_S)
                 continue
             failures = failures + 1 if problem and not is_starting else 0
             if not problem:
@@ -88,13 +88,13 @@ class RepeatedCheck:
 
     def _report(self, result: CheckResult) -> None:
         last = self.result
-        is_news = last is None or (last.check_id, last.state) != (result.check_id, result.state)
-        if is_news or (result != last and self._new_problems.take()):
+        is_changed = last is None or (last.check_id, last.state) != (result.check_id, result.state)
+        if is_changed or (result != last and self._new_problems.allow()):
             self.result = result
             self._changed()
 
 
-async def try_health_check(spec: Open, processes: Processes) -> str:
+async def run_health_check(spec: Open, processes: Processes) -> str:
     """Run the health check once. Return why it failed, or "" if it passed."""
     try:
         async with asyncio.timeout(spec.health_check_timeout_ms / 1000):
@@ -102,9 +102,9 @@ async def try_health_check(spec: Open, processes: Processes) -> str:
     except TimeoutError:
         return f"no response within {spec.health_check_timeout_ms} ms"
     except HealthCheckFailed as failed:
-        return readable(str(failed))
+        return safe_text(str(failed))
     except Exception as cause:  # noqa: BLE001 - otherwise an unexpected error would end the checks unnoticed
-        return readable(failure_reason(cause))
+        return safe_text(failure_reason(cause))
     return ""
 
 

@@ -20,19 +20,19 @@ from quorate.model.resources.properties import PropertyValue, TakesEffect
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.secret import Secret
 from quorate.resource_host.facilities.of_resource import Facilities
-from quorate.resource_host.facilities.start_notes import AgentAction, StartNotes
+from quorate.resource_host.facilities.start_notes import AgentAction, StartMarkers
 from quorate.resource_host.lifecycle import phases, state_machine
-from quorate.resource_host.lifecycle.context import LOG_LINES, HostOfContext, InstanceContext
-from quorate.resource_host.lifecycle.health_check import EXCUSED_PAUSE_S, RepeatedCheck
+from quorate.resource_host.lifecycle.context import LOG_RATE_LIMIT, ContextHost, InstanceContext
+from quorate.resource_host.lifecycle.health_check import OUTAGE_RETRY_S, PeriodicCheck
 from quorate.resource_host.lifecycle.program_reports import ProgramReports
 from quorate.resource_host.lifecycle.replica import HostedReplica
 from quorate.resource_host.lifecycle.safe_paths import SafePaths
-from quorate.resource_host.lifecycle.short_faults import start_patiently
+from quorate.resource_host.lifecycle.short_faults import start_with_retry
 from quorate.resource_host.lifecycle.type_calls import NEVER_S, TypeCalls
 from quorate.resource_host.lifecycle.type_end import Terminator
-from quorate.resource_host.lifecycle.type_notices import Notice, notices
-from quorate.resource_host.outages import Outages
-from quorate.resource_host.type_code import Allowance, call_type, readable
+from quorate.resource_host.lifecycle.type_notices import Notification, notifications_for
+from quorate.resource_host.outages import OutageDetector
+from quorate.resource_host.type_code import RateLimiter, call_type, safe_text
 from quorate.runtime.clock import boot_time_s, paused_s, running_time_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
@@ -57,11 +57,11 @@ SEARCH_SUFFIX: Final = "~"
 """The id suffix of an instance that only searches for an agent's leftovers, next to the resource's own instance."""
 
 
-class ResourceHost(HostOfContext, Protocol):
+class ResourceHost(ContextHost, Protocol):
     """The part of a resource host that an instance needs."""
 
-    start_notes: StartNotes
-    outages: Outages
+    start_notes: StartMarkers
+    outages: OutageDetector
 
     def report(self, state: State | ReplicaReport) -> None:
         """Send the state of a resource to every connected daemon."""
@@ -75,11 +75,11 @@ class ResourceHost(HostOfContext, Protocol):
         """Return the facilities with which a resource type starts programs, adds addresses and so on."""
         ...
 
-    def held(self, resource_id: str, *, held: bool) -> None:
+    def set_active(self, resource_id: str, *, active: bool) -> None:
         """Record whether any program or address of the resource may exist."""
         ...
 
-    def catch_up(self) -> None:
+    def handle_resume(self) -> None:
         """Terminate the resources that the sentinel killed during a suspension, before they appear to have failed."""
         ...
 
@@ -87,14 +87,14 @@ class ResourceHost(HostOfContext, Protocol):
         """Release the locks that the programs of a resource have taken."""
         ...
 
-    async def register_other_changes(self, instance: Instance) -> None:
+    async def register_side_effects(self, instance: Instance) -> None:
         """Notify the sentinel that the resource may change its node in ways that only its type can undo.
 
         Raises HoldRefused.
         """
         ...
 
-    async def release_other_changes(self, instance: Instance) -> None:
+    async def release_side_effects(self, instance: Instance) -> None:
         """Notify the sentinel that the type has undone all of the resource's changes."""
         ...
 
@@ -129,17 +129,17 @@ class Instance:
         here."""
         self.reports = ProgramReports()
         """What the programs of the resource have reported since the last start."""
-        self._has_start_note = False
+        self._has_start_marker = False
         self._waits_for_network = self._disk_hangs = False
         self._probed_token = 0
         self._lost_network_token = 0
         """The assignment under which the resource has just lost its network, and has already waited for it."""
         self._resource_host = resource_host
-        self._waiting_properties: tuple[Mapping[str, PropertyValue], Mapping[str, Secret]] | None = None
+        self._pending_properties: tuple[Mapping[str, PropertyValue], Mapping[str, Secret]] | None = None
         self.resource = phases.HostedResource(
             _intervals(spec, kind), since_s=running_time_s(), maintained=spec.maintained
         )
-        self._log_lines = Allowance(*LOG_LINES)
+        self._log_lines = RateLimiter(*LOG_RATE_LIMIT)
         self._context = InstanceContext(self, resource_host, resource_host.facilities(self))
         self._type = kind(self._context)
         self._calls = TypeCalls(self.resource_id, resource_host.calls, resource_host.log, spec.deadlock_timeout_ms)
@@ -152,8 +152,8 @@ class Instance:
         self._paths = SafePaths(kind.manifest)
         self._terminate_task: asyncio.Task[None] | None = None
         self._timer: asyncio.TimerHandle | None = None
-        self._health_check = RepeatedCheck(lambda: resource_host.report(self.state()), resource_host.outages)
-        self._notice_task: asyncio.Task[None] | None = None
+        self._health_check = PeriodicCheck(lambda: resource_host.report(self.state()), resource_host.outages)
+        self._notification_task: asyncio.Task[None] | None = None
         """The task that delivers notifications to the resource type, in order.
 
         It is never canceled, because each notification must be delivered exactly once."""
@@ -171,15 +171,15 @@ class Instance:
     def state(self) -> State:
         """Return the state of the resource as it is sent to the daemon."""
         resource = self.resource
-        is_transient = resource.shown.failure is FailureKind.TRANSIENT
+        is_transient = resource.reported.failure is FailureKind.TRANSIENT
         return State(
             resource_id=self.resource_id,
             token=self.token,
-            state=resource.shown.state,
-            detail=resource.shown.detail,
+            state=resource.reported.state,
+            detail=resource.reported.detail,
             since_boot_s=resource.since_s + paused_s(),
             checkpoint=resource.checkpoint,
-            failure=FailureKind.GENERAL if is_transient else resource.shown.failure,
+            failure=FailureKind.GENERAL if is_transient else resource.reported.failure,
             is_transient=is_transient,
             locked=resource.locked,
             found=self.found,
@@ -187,77 +187,79 @@ class Instance:
             check=self._health_check.result,
             waits_for_network=self._waits_for_network and self.is_primary,
             disk_hangs=self._disk_hangs,
-            waiting_properties=self._waiting_names() if self.is_primary else (),
+            waiting_properties=self._pending_names() if self.is_primary else (),
         )
 
-    def _waiting_names(self) -> tuple[str, ...]:
+    def _pending_names(self) -> tuple[str, ...]:
         """Return the properties whose new values are not in use yet.
 
         A secret that was only re-encrypted does not count.
         """
-        properties, secrets = self._waiting_properties or (self.properties, self.secrets)
+        properties, secrets = self._pending_properties or (self.properties, self.secrets)
         old, new = ({name: one.set_by for name, one in found.items()} for found in (self.secrets, secrets))
         changed = {name for name in old.keys() | new.keys() if old.get(name) != new.get(name)}
         return tuple(sorted(changed.union(name for name in properties if properties[name] != self.properties[name])))
 
-    def note_network_wait(self, waits: bool) -> None:
+    def report_network_wait(self, waits: bool) -> None:
         """Report whether an address is waiting for its interface. The group's health checks can fail meanwhile."""
-        is_news, self._waits_for_network = waits != self._waits_for_network, waits
-        if is_news and self.is_primary:
+        is_changed, self._waits_for_network = waits != self._waits_for_network, waits
+        if is_changed and self.is_primary:
             self._resource_host.report(self.state())
 
-    def note_disk_hang(self, hangs: bool) -> None:
+    def report_disk_hang(self, hangs: bool) -> None:
         """Report whether a hung disk keeps the resource from stopping. Only a node reset can then stop its writes."""
-        is_news, self._disk_hangs = hangs != self._disk_hangs, hangs
-        if is_news:
+        is_changed, self._disk_hangs = hangs != self._disk_hangs, hangs
+        if is_changed:
             self._resource_host.report(self.state())
 
-    def change(self, spec: Open, properties: Mapping[str, PropertyValue]) -> None:
+    def update_spec(self, spec: Open, properties: Mapping[str, PropertyValue]) -> None:
         """Apply a changed spec.
 
         New intervals take effect immediately. New private properties take effect only once the resource has stopped,
         unless the manifest says otherwise. The type is notified if the resource's name, group or dependencies have
         changed.
         """
-        new_notices = tuple(notices(self._type, self.spec, spec))
-        if new_notices:
-            self._notice_task = start_task(
-                self._notify_type(self._notice_task, new_notices), f"tell {self.resource_id}"
+        notifications = tuple(notifications_for(self._type, self.spec, spec))
+        if notifications:
+            self._notification_task = start_task(
+                self._notify_type(self._notification_task, notifications), f"tell {self.resource_id}"
             )
-        at_once = {one.name for one in self.kind.manifest.properties if one.takes_effect is TakesEffect.AT_ONCE}
-        if self._has_start_note and spec != self.spec:
+        live_properties = {one.name for one in self.kind.manifest.properties if one.takes_effect is TakesEffect.AT_ONCE}
+        if self._has_start_marker and spec != self.spec:
             with contextlib.suppress(OSError):  # a stop with outdated values fails, and reports that
-                self._resource_host.start_notes.update(spec, at_once)
+                self._resource_host.start_notes.update(spec, live_properties)
         self.spec = spec
-        self._name_replicas()
-        self._calls.limit(spec.deadlock_timeout_ms)
+        self._update_replicas()
+        self._calls.set_timeout(spec.deadlock_timeout_ms)
         self.resource = replace(self.resource, intervals=_intervals(spec, self.kind))
         if self.resource.phase is phases.Phase.OFFLINE:
             self.properties, self.secrets = properties, spec.secrets
         else:
-            self._waiting_properties = properties, spec.secrets
-            self.properties = {name: (properties if name in at_once else self.properties)[name] for name in properties}
-            self.secrets = {name: secret for name, secret in self.secrets.items() if name not in at_once} | {
-                name: secret for name, secret in spec.secrets.items() if name in at_once
+            self._pending_properties = properties, spec.secrets
+            self.properties = {
+                name: (properties if name in live_properties else self.properties)[name] for name in properties
+            }
+            self.secrets = {name: secret for name, secret in self.secrets.items() if name not in live_properties} | {
+                name: secret for name, secret in spec.secrets.items() if name in live_properties
             }
         self.handle_event(phases.MaintenanceChanged(spec.maintained))
 
-    def _name_replicas(self) -> None:
+    def _update_replicas(self) -> None:
         if isinstance(self._type, ReplicatedType):
             self._type.replicas = tuple(Replica(node, address) for node, address in self.spec.replicas.items())
 
     def handle_event(self, event: phases.Event) -> None:
         """Pass an event to the resource's state machine, and execute the effects."""
-        self._resource_host.catch_up()
+        self._resource_host.handle_resume()
         self.resource, effects = state_machine.step(self.resource, event, running_time_s())
-        if self.resource.shown.failure is FailureKind.NETWORK_LOSS:
+        if self.resource.reported.failure is FailureKind.NETWORK_LOSS:
             self._lost_network_token = self.token
-        still = self.resource.phase is phases.Phase.OFFLINE
-        self.note_held()
+        is_offline = self.resource.phase is phases.Phase.OFFLINE
+        self.update_active()
         if self.resource.phase in (phases.Phase.STOPPING, phases.Phase.TERMINATING):
             self.reports.announce_stop()
-        if still:
-            self._use_waiting_properties()  # a replica keeps running while its resource is offline
+        if is_offline:
+            self._apply_pending_properties()  # a replica keeps running while its resource is offline
             self._forget_reports()
             self.offline_event.set()
         else:
@@ -267,13 +269,13 @@ class Instance:
         else:
             self._health_check.stop()
         for effect in effects:
-            self._carry_out(effect)
+            self._execute(effect)
         self._set_timer()
 
     async def open(self) -> None:
         """Call the type's `open`, and propagate all its exceptions."""
-        self._name_replicas()
-        async with self._calls.alone("open"):
+        self._update_replicas()
+        async with self._calls.exclusive("open"):
             await call_type(self._type.open)
         if isinstance(self._type, ReplicatedType):
             file = self._resource_host.replica_file(self.resource_id)
@@ -294,8 +296,8 @@ class Instance:
             self._timer.cancel()
         self._calls.interrupt()
         last = (("deleted", self._type.deleted),) if deleted else ()
-        await self._notify_type(self._notice_task, (*last, ("close", self._type.close)))
-        self._calls.forget()
+        await self._notify_type(self._notification_task, (*last, ("close", self._type.close)))
+        self._calls.close()
         if deleted:
             self._resource_host.known_secrets.forget(self.resource_id)
 
@@ -312,7 +314,7 @@ class Instance:
             return found
         finally:
             await self._calls.call("terminate", self._type.terminate)
-            self._calls.forget()
+            self._calls.close()
 
     # ReplicaHost
     # ------------------------------------------------------------------------------------------------------------------
@@ -322,14 +324,16 @@ class Instance:
         """Return True if the resource is online here."""
         return self.resource.phase is phases.Phase.ONLINE
 
-    def note_held(self) -> None:
+    def update_active(self) -> None:
         """Report to the resource host whether any part of the resource may be running here."""
-        stands_by = self.replica is not None and self.replica.runs
-        self._resource_host.held(self.resource_id, held=self.resource.phase is not phases.Phase.OFFLINE or stands_by)
+        stands_by = self.replica is not None and self.replica.is_running
+        self._resource_host.set_active(
+            self.resource_id, active=self.resource.phase is not phases.Phase.OFFLINE or stands_by
+        )
 
-    def replica_failed(self, name: str, problem: Exception) -> None:
+    def log_replica_failure(self, name: str, problem: Exception) -> None:
         """Log that a call into the resource type has failed."""
-        self.log(f"{name}: {readable(problem)}", level="warning")
+        self.log(f"{name}: {safe_text(problem)}", level="warning")
 
     def report_replica(self, report: ReplicaReport) -> None:
         """Send a report to the daemon."""
@@ -337,18 +341,18 @@ class Instance:
 
     async def terminate_standby(self) -> None:
         """Terminate a replica that is only a standby."""
-        if self.replica is None or not self.replica.runs or self.resource.phase is not phases.Phase.OFFLINE:
+        if self.replica is None or not self.replica.is_running or self.resource.phase is not phases.Phase.OFFLINE:
             return
         await self._terminator.run(self._may_force, partial(self.log, level="error"))
         self.replica.ended()
-        self.note_held()
+        self.update_active()
 
-    async def _notify_type(self, previous: asyncio.Task[None] | None, new_notices: tuple[Notice, ...]) -> None:
+    async def _notify_type(self, previous: asyncio.Task[None] | None, notifications: tuple[Notification, ...]) -> None:
         """Deliver notifications to the resource type, after all previous ones."""
         if previous is not None:
             await previous
-        for name, call in new_notices:
-            async with self._calls.alone(name):
+        for name, call in notifications:
+            async with self._calls.exclusive(name):
                 try:
                     await call_type(call)
                 except Exception:  # noqa: BLE001 - the type's fault must not stop the host, and changes nothing
@@ -364,16 +368,18 @@ class Instance:
 
     def log(self, text: str, *, level: LogLevel = "info") -> None:
         """Write one line about the resource to the cluster log."""
-        if self._log_lines.take():
-            self._resource_host.log(self.resource_id, level, readable(text))
+        if self._log_lines.allow():
+            self._resource_host.log(self.resource_id, level, safe_text(text))
             if self._log_lines.is_last:
-                message = f"more than {LOG_LINES[0]} log lines in {LOG_LINES[1]:g} s: the next ones are dropped"
+                message = (
+                    f"more than {LOG_RATE_LIMIT[0]} log lines in {LOG_RATE_LIMIT[1]:g} s: the next ones are dropped"
+                )
                 self._resource_host.log(self.resource_id, "warning", message)
 
-    def _use_waiting_properties(self) -> None:
+    def _apply_pending_properties(self) -> None:
         """Apply the properties that were changed while the resource was not offline."""
-        if self._waiting_properties is not None:
-            (self.properties, self.secrets), self._waiting_properties = self._waiting_properties, None
+        if self._pending_properties is not None:
+            (self.properties, self.secrets), self._pending_properties = self._pending_properties, None
 
     def _forget_reports(self) -> None:
         """Discard the programs' reports and release their locks, because the programs have exited."""
@@ -381,17 +387,17 @@ class Instance:
             self._resource_host.release_locks(self)
         self.reports = ProgramReports()
 
-    def _carry_out(self, effect: phases.Effect) -> None:
+    def _execute(self, effect: phases.Effect) -> None:
         match effect:
-            case phases.Show():
+            case phases.ReportState():
                 self._resource_host.report(self.state())
             case phases.CallOnline():
                 self._forget_reports()
-                self._use_waiting_properties()
+                self._apply_pending_properties()
                 start = self._come_online
                 # If the start does not wait, the group continues with another alternative, or on another node.
                 if not self.spec.is_alternative and self._lost_network_token != self.token:
-                    start = partial(start_patiently, start, self._context.report_progress)
+                    start = partial(start_with_retry, start, self._context.report_progress)
                 self._lost_network_token = 0
                 self._calls.spawn("online", self._pending(phases.Call.ONLINE, start, ReportedState.FAILED))
             case phases.CallOffline():
@@ -409,19 +415,19 @@ class Instance:
         self, which: phases.Call, call: Callable[[], Coroutine[Any, Any, None]], failed: ReportedState
     ) -> None:
         name = which.value
-        problem: phases.ResourceStatus | None = None
-        async with self._calls.alone(name, pending=True):
+        problem: phases.LifecycleState | None = None
+        async with self._calls.exclusive(name, pending=True):
             try:
                 await call_type(call)
             except CannotComeOnlineAnywhere as cause:
-                problem = phases.ResourceStatus(ReportedState.CANNOT_ANYWHERE, readable(cause))
+                problem = phases.LifecycleState(ReportedState.CANNOT_ANYWHERE, safe_text(cause))
             except (CannotComeOnlineHere, HoldRefused) as cause:
-                problem = phases.ResourceStatus(ReportedState.CANNOT_HERE, readable(cause))
+                problem = phases.LifecycleState(ReportedState.CANNOT_HERE, safe_text(cause))
             except (ResourceProblem, FacilityError) as cause:
-                problem = phases.ResourceStatus(failed, readable(cause), FailureKind.GENERAL)
+                problem = phases.LifecycleState(failed, safe_text(cause), FailureKind.GENERAL)
             except Exception as cause:  # noqa: BLE001 - a type may raise anything
                 self._calls.log_traceback(name)
-                problem = phases.ResourceStatus(failed, readable(f"{name} raised {cause!r}"), FailureKind.GENERAL)
+                problem = phases.LifecycleState(failed, safe_text(f"{name} raised {cause!r}"), FailureKind.GENERAL)
         if problem is not None:
             self.log(f"{name} failed: {problem.detail}", level="warning")
         self.handle_event(phases.CallReturned(which, problem))
@@ -435,7 +441,7 @@ class Instance:
         """
         token = self.token
         if self._probed_token != token:
-            await self._context.read_secrets()  # the command line of a program that is found may contain a secret
+            await self._context.register_secrets()  # the command line of a program that is found may contain a secret
             self.found, found = "", await self._probe()
             if found:
                 self._context.report_found(found)
@@ -445,15 +451,15 @@ class Instance:
                         f"it is already running on this node, but the cluster did not start it: {found}"
                     )
                 if self.spec.already_running_action == "adopt" and self.kind.manifest.can_adopt:
-                    await self._resource_host.register_other_changes(self)
+                    await self._resource_host.register_side_effects(self)
                     await call_type(self._type.adopt)
                     self._probed_token = token
                     return
                 await call_type(self._type.end_found)
             self._probed_token = token
         await self._paths.require(self.properties)
-        await self._write_start_note()  # first, because the sentinel needs it to stop what is registered
-        await self._resource_host.register_other_changes(self)
+        await self._write_start_marker()  # first, because the sentinel needs it to stop what is registered
+        await self._resource_host.register_side_effects(self)
         if self.replica is None:
             await call_type(self._type.online)
         elif self.promotion is None:
@@ -461,27 +467,27 @@ class Instance:
         else:
             await self.replica.promote(self.promotion, token, partial(call_type, self._type.online))
 
-    async def _write_start_note(self) -> None:
+    async def _write_start_marker(self) -> None:
         if not is_agent(self.spec.type_name):
             return
-        notes, self._has_start_note = self._resource_host.start_notes, True
+        notes, self._has_start_marker = self._resource_host.start_notes, True
         try:
             await in_thread(notes.write, self.spec, self.token, changes_more=self.kind.manifest.changes_more)
         except OSError as problem:  # a full disk must not prevent a failover
             self.log(f"after a crash, the cluster will not know that it ran here: {problem}", level="warning")
 
-    def _delete_start_note(self) -> None:
-        if self._has_start_note:
-            self._has_start_note = False
+    def _delete_start_marker(self) -> None:
+        if self._has_start_marker:
+            self._has_start_marker = False
             self._resource_host.start_notes.delete(self.resource_id)
 
     async def _go_offline(self) -> None:
         await call_type(self._type.offline)
         if self.replica is not None:
-            await self.replica.stopped()
+            await self.replica.on_primary_stopped()
         # The node may stop as soon as the resource is reported as offline, so notify the sentinel first.
-        await self._resource_host.release_other_changes(self)
-        self._delete_start_note()
+        await self._resource_host.release_side_effects(self)
+        self._delete_start_marker()
 
     async def _probe(self) -> str:
         try:
@@ -499,9 +505,9 @@ class Instance:
 
     async def _terminate(self) -> None:
         await self._terminator.run(self._may_force, lambda problem: self.handle_event(phases.StopFailed(problem)))
-        await self._resource_host.release_other_changes(self)
+        await self._resource_host.release_side_effects(self)
         if self.kind.manifest.changes_more:  # other agents were only killed, and may have left files
-            self._delete_start_note()
+            self._delete_start_marker()
         if self.replica is not None:
             self.replica.ended()
         self.handle_event(phases.CallReturned(phases.Call.TERMINATE))
@@ -509,23 +515,23 @@ class Instance:
     async def _poll(self, poll: phases.Poll) -> None:
         check = self._type.looks_alive if poll is phases.Poll.LOOKS_ALIVE else self._type.is_alive
         detail, before_s, began_s = "the thorough health check failed", paused_s(), boot_time_s()
-        async with self._calls.alone(poll.value):
+        async with self._calls.exclusive(poll.value):
             try:
                 result: object = await call_type(check)
             except (ResourceProblem, FacilityError) as problem:
-                alive, detail = False, readable(problem)
+                alive, detail = False, safe_text(problem)
             except Exception as cause:  # noqa: BLE001 - a type may raise anything
                 self._calls.log_traceback(poll.value)
-                alive, detail = False, readable(f"{poll.value} raised {cause!r}")
+                alive, detail = False, safe_text(f"{poll.value} raised {cause!r}")
             else:
                 alive = result is True
                 if not isinstance(result, bool):
-                    detail = readable(f"{poll.value} returned {result!r}, and not True or False")
+                    detail = safe_text(f"{poll.value} returned {result!r}, and not True or False")
         if not alive and paused_s() != before_s:  # a suspension has disturbed the check
             await self._poll(poll)
             return
-        if not alive and self._resource_host.outages.excuses(began_s):
-            await asyncio.sleep(EXCUSED_PAUSE_S)
+        if not alive and self._resource_host.outages.may_have_affected(began_s):
+            await asyncio.sleep(OUTAGE_RETRY_S)
             if self.resource.phase is phases.Phase.ONLINE:
                 self._calls.spawn(poll.value, self._poll(poll))
             return
@@ -534,7 +540,7 @@ class Instance:
         self.handle_event(phases.CheckReturned(poll, alive, detail))
 
     async def _prepare(self) -> None:
-        async with self._calls.alone("prepare"):
+        async with self._calls.exclusive("prepare"):
             if self.resource.phase is not phases.Phase.OFFLINE:
                 return
             try:
@@ -546,16 +552,16 @@ class Instance:
     async def _control(self, request_id: int, verb: str, body: Json, respond: Callable[[ControlAnswer], None]) -> None:
         reply = ControlAnswer(request_id, problem="the operation was interrupted, because the resource is being killed")
         try:
-            async with self._calls.alone(f"control {verb}"):
+            async with self._calls.exclusive(f"control {verb}"):
                 reply = ControlAnswer(request_id, await call_type(partial(self._type.control, verb, body)))
                 encode(reply)  # raises if the result cannot be serialized
         except UnknownVerb:
             reply = ControlAnswer(request_id, problem=f"resource type {self.spec.type_name} has no operation {verb}")
         except (ResourceProblem, FacilityError) as problem:
-            reply = ControlAnswer(request_id, problem=readable(problem))
+            reply = ControlAnswer(request_id, problem=safe_text(problem))
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             self._calls.log_traceback(verb)
-            reply = ControlAnswer(request_id, problem=readable(repr(problem)))
+            reply = ControlAnswer(request_id, problem=safe_text(repr(problem)))
         finally:
             respond(reply)
 

@@ -36,7 +36,7 @@ class Intervals(LocalValue):
     pending_s: float
 
 
-class ResourceStatus(LocalValue):
+class LifecycleState(LocalValue):
     """The part of a resource's state that the resource host reports to the daemon."""
 
     state: ReportedState
@@ -50,16 +50,16 @@ class HostedResource(LocalValue):
     intervals: Intervals
     phase: Phase = Phase.OFFLINE
     wanted_online: bool = False
-    shown: ResourceStatus = ResourceStatus(ReportedState.OFFLINE)
+    reported: LifecycleState = LifecycleState(ReportedState.OFFLINE)
     since_s: float = 0.0
     checkpoint: int = 0
-    silent_since_s: float = 0.0
+    last_progress_s: float = 0.0
     last_report: tuple[str, int] | None = None
     """The detail and step of the last progress report in this state."""
     polling: Poll | None = None
     next_looks_alive_s: float = 0.0
     next_is_alive_s: float = 0.0
-    outcome: ResourceStatus = ResourceStatus(ReportedState.OFFLINE)
+    outcome: LifecycleState = LifecycleState(ReportedState.OFFLINE)
     locked: str = ""
     """Why the resource type has locked the resource, or "" if it is not locked.
 
@@ -71,18 +71,18 @@ class HostedResource(LocalValue):
     """
     suspected: bool = False
     """True if the type has reported a possible failure, and no is-alive check has started since."""
-    early_failure: ResourceStatus | None = None
+    early_failure: LifecycleState | None = None
     """A failure that the type reported while its `online` was still running, for example because a program exited."""
 
 
 # Events ---------------------------------------------------------------------------------------------------------------
 
 
-class OnlineWanted(LocalValue):
+class OnlineRequested(LocalValue):
     """The daemon requests that the resource come online."""
 
 
-class OfflineWanted(LocalValue):
+class OfflineRequested(LocalValue):
     """The daemon requests that the resource go offline gracefully."""
 
     reason: OfflineReason
@@ -110,7 +110,7 @@ class CallReturned(LocalValue):
     """
 
     call: Call
-    problem: ResourceStatus | None = None
+    problem: LifecycleState | None = None
 
 
 class StopFailed(LocalValue):
@@ -139,7 +139,7 @@ class FailureReported(LocalValue):
     detail: str
 
 
-class Suspected(LocalValue):
+class FailureSuspected(LocalValue):
     """The resource type reports that the resource may have failed. An is-alive check follows immediately (C5)."""
 
 
@@ -172,14 +172,14 @@ class Tick(LocalValue):
 
 
 Event = (
-    OnlineWanted
-    | OfflineWanted
+    OnlineRequested
+    | OfflineRequested
     | TerminateRequested
     | CallReturned
     | StopFailed
     | Progress
     | FailureReported
-    | Suspected
+    | FailureSuspected
     | FailureCleared
     | Locked
     | MaintenanceChanged
@@ -211,9 +211,9 @@ class CallPoll(LocalValue):
     poll: Poll
 
 
-class Show(LocalValue):
+class ReportState(LocalValue):
     """Effect: report the resource's state to the daemon."""
 
 
-Effect = CallOnline | CallOffline | CallTerminate | CallPoll | Show
+Effect = CallOnline | CallOffline | CallTerminate | CallPoll | ReportState
 Step = tuple[HostedResource, tuple[Effect, ...]]

@@ -19,7 +19,7 @@ class ProgramReports:
         """True if a program has requested a lock."""
         self.locks: set[str] = set()
         """The locks that programs of the resource have taken."""
-        self._expects_notice = False
+        self._has_subscriber = False
         """True if a program has subscribed to the stop notification."""
 
     @property
@@ -27,7 +27,7 @@ class ProgramReports:
         """True if the resource is stopping, or about to stop."""
         return self._stopping.is_set()
 
-    def note_lock(self, method: str, name: str) -> None:
+    def record_lock(self, method: str, name: str) -> None:
         """Record that the daemon has granted a lock to the resource (PUT), or has released it (DELETE)."""
         if method == "PUT":
             self.locks.add(name)
@@ -36,12 +36,12 @@ class ProgramReports:
         else:
             self.locks.clear()
 
-    def ready(self) -> None:
+    def set_ready(self) -> None:
         """Record that a program is ready."""
         if not self._ready.done():
             self._ready.set_result(None)
 
-    def failed(self, reason: str) -> None:
+    def set_failed(self, reason: str) -> None:
         """Record that a program cannot become ready."""
         if not self._ready.done():
             self._ready.set_exception(ResourceFailed(reason))
@@ -51,7 +51,7 @@ class ProgramReports:
         """Wait until a program has reported that it is ready. Raises ResourceFailed if it reports a failure."""
         await asyncio.shield(self._ready)
 
-    def finished(self) -> None:
+    def set_finished(self) -> None:
         """Record that a program has finished its work before the stop."""
         self._finished.set()
 
@@ -61,13 +61,13 @@ class ProgramReports:
 
     async def wait_for_stop(self) -> None:
         """Wait until the resource is about to stop."""
-        self._expects_notice = True
+        self._has_subscriber = True
         await self._stopping.wait()
 
     async def wait_until_finished(self, timeout_s: float) -> None:
         """Announce the stop. If a program has subscribed to it, wait up to `timeout_s` for that program to finish."""
         self.announce_stop()
-        if self._expects_notice:
+        if self._has_subscriber:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(timeout_s):
                     await self._finished.wait()

@@ -17,7 +17,7 @@ from quorate.files.paths import create_directory, write_file
 from quorate.model.base import Value, decode, encode, replace
 from quorate.model.resources.replication import DETAIL_TEXTS, NO_DETAILS, ReplicaDetails, ReplicaRequest
 from quorate.resource_host.lifecycle.type_calls import TypeCalls
-from quorate.resource_host.type_code import call_type, readable
+from quorate.resource_host.type_code import call_type, safe_text
 from quorate.runtime.tasks import start_supervised, start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.replicated_type import Adoption, MembersDoNotFollow, Promotion, Replica, ReplicatedType
@@ -27,11 +27,11 @@ from quorate.wire.host_channel import ReplicaReport, ReplicaStep
 REPORT_INTERVAL_S: Final = 1.0
 RETRY_S: Final = 1.0
 """The delay before a failed step is retried."""
-FAILURES_REPORTED: Final = 3
+FAILURE_THRESHOLD: Final = 3
 """How many consecutive failures of a step make it a reported problem. Steps often fail while a new primary starts."""
 
 
-class Remembered(Value, frozen=True, kw_only=True):
+class SavedReplicaState(Value, frozen=True, kw_only=True):
     """The state of a node's replica that must survive a restart."""
 
     number: int = 0
@@ -46,7 +46,7 @@ class Remembered(Value, frozen=True, kw_only=True):
 
 
 class _Changes(TypedDict, total=False):
-    """New values for fields of `Remembered`."""
+    """New values for fields of `SavedReplicaState`."""
 
     number: int
     adoption: int
@@ -64,11 +64,11 @@ class ReplicaHost(Protocol):
         """Return True if the resource is online here."""
         ...
 
-    def note_held(self) -> None:
+    def update_active(self) -> None:
         """Report to the resource host whether any part of the resource may be running here."""
         ...
 
-    def replica_failed(self, name: str, problem: Exception) -> None:
+    def log_replica_failure(self, name: str, problem: Exception) -> None:
         """Log that a call into the resource type has failed."""
         ...
 
@@ -82,16 +82,16 @@ class HostedReplica:
 
     def __init__(self, resource_id: str, kind: ReplicatedType, file: Path, calls: TypeCalls, host: ReplicaHost) -> None:
         """Load the replica's persistent state. Raises OSError or CorruptData."""
-        self.runs = False
+        self.is_running = False
         """True if a standby's programs may be running."""
         self._resource_id, self._type, self._file, self._calls, self._host = resource_id, kind, file, calls, host
         kind.own_file = file.with_suffix(".own")
-        self._remembered = Remembered()
+        self._saved = SavedReplicaState()
         with contextlib.suppress(FileNotFoundError):
-            self._remembered = decode(file.read_bytes(), Remembered, str(file))
+            self._saved = decode(file.read_bytes(), SavedReplicaState, str(file))
         self._step: ReplicaStep | None = None
         self._changed = asyncio.Event()
-        self._one_write = asyncio.Lock()
+        self._write_lock = asyncio.Lock()
         self._setting: tuple[tuple[str, ...], int] = ((), 0)
         self._order = 0
         """The sequence number of the last command that changed `_setting`."""
@@ -111,7 +111,7 @@ class HostedReplica:
         """The administrator request for which the replica was stopped, until the request has been executed."""
         self._task = start_supervised(f"replica {resource_id}", self._run)
 
-    def take(self, step: ReplicaStep) -> None:
+    def submit(self, step: ReplicaStep) -> None:
         """Schedule this step, superseding all previous ones."""
         self._step = step
         self._changed.set()
@@ -120,7 +120,7 @@ class HostedReplica:
         """Promote the replica under the assignment `number`. `online` is the resource type's method."""
         self._type.promotion, self._step, self._is_not_followed = promotion, None, False
         self._failures, self._problem, self._stopped_for = 0, "", None
-        await self._remember(number=number)
+        await self._save(number=number)
         try:
             await online()
         except MembersDoNotFollow:
@@ -132,7 +132,7 @@ class HostedReplica:
         self._setting, self._since = (promotion.members, promotion.copies), position.order if position else ()
         self._changed.set()
 
-    async def stopped(self) -> None:
+    async def on_primary_stopped(self) -> None:
         """Record that the primary has stopped, and report its last position.
 
         This must happen before the resource counts as offline, because the data may be replaced from then on.
@@ -141,7 +141,7 @@ class HostedReplica:
         try:
             position = await call_type(self._type.position)
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
-            self._host.replica_failed("position", problem)
+            self._host.log_replica_failure("position", problem)
             return
         if position is not None and self._last_report is not None:
             last = replace(self._last_report, data=position.data, position=position.order, since=None, followers={})
@@ -150,7 +150,7 @@ class HostedReplica:
 
     def ended(self) -> None:
         """Record that no part of the replica is running anymore."""
-        self.runs, self._since = False, None
+        self.is_running, self._since = False, None
         self._changed.set()
 
     async def close(self) -> None:
@@ -163,36 +163,36 @@ class HostedReplica:
         while True:
             self._changed.clear()
             step, self._step = self._step, None
-            if step is not None and not await self._carry_out(step):
+            if step is not None and not await self._execute(step):
                 self._step = self._step or step
             await self._report()
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(RETRY_S if self._step is not None else REPORT_INTERVAL_S):
                     await self._changed.wait()
 
-    async def _carry_out(self, step: ReplicaStep) -> bool:
+    async def _execute(self, step: ReplicaStep) -> bool:
         """Execute a step. Return False if it must be retried."""
         try:
             await self._calls.call(step.action, lambda: self._call(step))
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             self._log_failure(step.action, problem)
             self._failures += 1
-            self._problem = readable(problem) if self._failures >= FAILURES_REPORTED else ""
+            self._problem = safe_text(problem) if self._failures >= FAILURE_THRESHOLD else ""
             return False
         finally:
-            self._host.note_held()
+            self._host.update_active()
         self._failures, self._problem = 0, ""
         self._logged.pop(step.action, None)
         return True
 
     def _log_failure(self, name: str, problem: Exception) -> None:
         """Log a failure once, not on every retry."""
-        if self._logged.get(name) != (text := readable(problem)):
+        if self._logged.get(name) != (text := safe_text(problem)):
             self._logged[name] = text
-            self._host.replica_failed(name, problem)
+            self._host.log_replica_failure(name, problem)
 
     async def _call(self, step: ReplicaStep) -> None:
-        if step.number < self._remembered.number:
+        if step.number < self._saved.number:
             return  # the replica has seen a newer assignment, perhaps while this step waited
         primary, self._is_not_followed = Replica(step.primary, step.address), False
         match step.action:
@@ -202,26 +202,26 @@ class HostedReplica:
             case "create":
                 await self._type.create()
                 position = await self._type.position()
-                await self._remember(complete=True, data=position.data if position else "")
+                await self._save(complete=True, data=position.data if position else "")
             case "seal":
-                self.runs, self._follows, self._stopped_for = True, False, None
+                self.is_running, self._follows, self._stopped_for = True, False, None
                 await self._type.seal()
-                await self._remember(number=step.number)
+                await self._save(number=step.number)
             case "follow":
-                await self._remember(number=step.number)
+                await self._save(number=step.number)
                 await self._follow(primary, step.request)
             case "rebuild":
-                self._type.given_up = step.adoption.given_up if step.adoption.number > self._remembered.adoption else ()
+                self._type.given_up = step.adoption.given_up if step.adoption.number > self._saved.adoption else ()
                 request, self._stopped_for = (
-                    self._stopped_for.id if self._stopped_for else self._remembered.request,
+                    self._stopped_for.id if self._stopped_for else self._saved.request,
                     None,
                 )
-                await self._remember(number=step.number, complete=False, data="", request=request)
-                self.runs = self._follows = True
+                await self._save(number=step.number, complete=False, data="", request=request)
+                self.is_running = self._follows = True
                 await self._rebuild(primary)
                 position = await self._type.position()
                 data = position.data if position else ""
-                await self._remember(number=step.number, complete=True, data=data, adoption=step.adoption.number)
+                await self._save(number=step.number, complete=True, data=data, adoption=step.adoption.number)
                 self._was_rebuilt = True
             case "acknowledge":
                 in_force = await self._type.acknowledge_by(step.members, step.copies)
@@ -233,14 +233,14 @@ class HostedReplica:
 
         In that case, wait until nothing relies on this replica.
         """
-        self.runs = self._follows = True
-        if request is not None and request.id != self._remembered.request and request != self._stopped_for:
+        self.is_running = self._follows = True
+        if request is not None and request.id != self._saved.request and request != self._stopped_for:
             await self._type.stop_standby()
             self._stopped_for = request
         if not self._awaits_rebuild:
             await self._type.stand_by(primary)
             if self._stopped_for is not None:
-                await self._remember(request=self._stopped_for.id)
+                await self._save(request=self._stopped_for.id)
                 self._stopped_for = None
 
     @property
@@ -269,31 +269,31 @@ class HostedReplica:
 
     def _details(self) -> ReplicaDetails:
         details = self._type.details()
-        texts: dict[str, Any] = {name: readable(getattr(details, name)) for name in DETAIL_TEXTS}
+        texts: dict[str, Any] = {name: safe_text(getattr(details, name)) for name in DETAIL_TEXTS}
         return replace(details, **texts)
 
-    async def _remember(self, **changes: Unpack[_Changes]) -> None:
+    async def _save(self, **changes: Unpack[_Changes]) -> None:
         """Update the persistent state, on disk first. Updates keep their order, even if their caller is canceled."""
 
         async def change() -> None:
-            async with self._one_write:
-                if (remembered := replace(self._remembered, **changes)) != self._remembered:
-                    await in_thread(self._write, remembered)
-                    self._remembered = remembered
+            async with self._write_lock:
+                if (saved := replace(self._saved, **changes)) != self._saved:
+                    await in_thread(self._write, saved)
+                    self._saved = saved
 
         await asyncio.shield(start_task(change(), f"note of replica {self._resource_id}", raises=OSError))
 
     async def _adopt(self, adoption: Adoption) -> None:
-        if adoption.number > self._remembered.adoption:
-            self.runs, self._follows = True, False
+        if adoption.number > self._saved.adoption:
+            self.is_running, self._follows = True, False
             data, used = await self._type.adopt_data(adoption)
-            await self._remember(complete=True, data=data, adoption=adoption.number, used_generation=used)
+            await self._save(complete=True, data=data, adoption=adoption.number, used_generation=used)
 
-    def _write(self, remembered: Remembered) -> None:
+    def _write(self, saved: SavedReplicaState) -> None:
         create_directory(self._file.parent)
         directory = os.open(self._file.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
-            write_file(directory, self._file.name, encode(remembered))
+            write_file(directory, self._file.name, encode(saved))
         finally:
             os.close(directory)
 
@@ -301,7 +301,7 @@ class HostedReplica:
         """Report the replica's state, unless a new step is waiting. Each call into the type takes time."""
         primary = self._host.is_primary and self._since is not None
         fits, followers, starts_alone = True, dict[str, tuple[int, ...]](), False
-        is_new = has_data = self._remembered == Remembered()  # data that cannot be read may exist
+        is_new = has_data = self._saved == SavedReplicaState()  # data that cannot be read may exist
         try:
             if is_new:  # the type must not start a program on data that another program may still use
                 has_data = await self._calls.call("has_data", self._type.has_data)
@@ -313,30 +313,30 @@ class HostedReplica:
             fits = fits or self._was_rebuilt
             if self._changed.is_set():
                 return  # the next report follows immediately
-            trouble, details = readable(self._type.problem()), self._details()
+            trouble, details = safe_text(self._type.problem()), self._details()
             starts_alone = position is not None and self._type.must_start_alone()
             self._logged.pop("position", None)
         except Exception as problem:  # noqa: BLE001 - a type may raise anything
             self._log_failure("position", problem)
-            position, fits, trouble, details = None, True, readable(problem), NO_DETAILS
+            position, fits, trouble, details = None, True, safe_text(problem), NO_DETAILS
             # The primary may be failing. If it reported no followers, none of them could take over afterwards.
             followers = dict.fromkeys(self._setting[0] if primary else (), ())
         self._troubled_reports = self._troubled_reports + 1 if trouble else 0
-        if position is not None and self._remembered.complete and position.data != self._remembered.data:
-            await self._remember(data=position.data)
+        if position is not None and self._saved.complete and position.data != self._saved.data:
+            await self._save(data=position.data)
             if self._changed.is_set():
                 return
-        request = self._remembered.request
+        request = self._saved.request
         if self._stopped_for is not None and self._problem and not self._awaits_rebuild:  # a restart that fails
             request, details = self._stopped_for.id, replace(details, stall=self._problem)
         self._last_report = ReplicaReport(
             resource_id=self._resource_id,
-            number=self._remembered.number,
-            data=position.data if position else self._remembered.data,
-            adoption=self._remembered.adoption,
-            used_generation=self._remembered.used_generation,
+            number=self._saved.number,
+            data=position.data if position else self._saved.data,
+            adoption=self._saved.adoption,
+            used_generation=self._saved.used_generation,
             position=position.order if position else None,
-            complete=self._remembered.complete and (position is not None or fits),
+            complete=self._saved.complete and (position is not None or fits),
             has_data=has_data,
             fits=fits and not self._awaits_rebuild,
             members=self._setting[0],
@@ -344,7 +344,7 @@ class HostedReplica:
             order=self._order,
             since=self._since if primary else None,
             followers=followers,
-            problem=self._problem or (trouble if self._troubled_reports >= FAILURES_REPORTED else ""),
+            problem=self._problem or (trouble if self._troubled_reports >= FAILURE_THRESHOLD else ""),
             is_not_followed=self._is_not_followed or starts_alone,
             details=details,
             request=request,

@@ -10,10 +10,10 @@ from typing import Final
 from quorate.sdk.facilities import SHORT_FAULT_MS
 from quorate.sdk.resource_type import MissingForNow
 
-PAUSE_S: Final = 0.2
+RETRY_DELAY_S: Final = 0.2
 
 
-async def start_patiently(start: Callable[[], Awaitable[None]], report: Callable[[str, int], None]) -> None:
+async def start_with_retry(start: Callable[[], Awaitable[None]], report: Callable[[str, int], None]) -> None:
     """Retry `start` while it raises MissingForNow. After `SHORT_FAULT_MS`, propagate the error."""
     clock = asyncio.get_running_loop()
     deadline_s = clock.time() + SHORT_FAULT_MS / 1000
@@ -24,4 +24,4 @@ async def start_patiently(start: Callable[[], Awaitable[None]], report: Callable
             if clock.time() >= deadline_s:
                 raise
             report(f"waiting: {problem}", attempt)
-        await asyncio.sleep(min(PAUSE_S, deadline_s - clock.time()))
+        await asyncio.sleep(min(RETRY_DELAY_S, deadline_s - clock.time()))

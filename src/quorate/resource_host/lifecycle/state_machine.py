@@ -33,25 +33,25 @@ from quorate.resource_host.lifecycle.phases import (
     Event,
     FailureCleared,
     FailureReported,
+    FailureSuspected,
     HostedResource,
+    LifecycleState,
     Locked,
     MaintenanceChanged,
-    OfflineWanted,
-    OnlineWanted,
+    OfflineRequested,
+    OnlineRequested,
     Phase,
     Poll,
     Progress,
-    ResourceStatus,
-    Show,
+    ReportState,
     Step,
     StopFailed,
-    Suspected,
     TerminateRequested,
     Tick,
 )
 from quorate.wire.host_channel import FailureKind, OfflineReason, ReportedState
 
-STEADY_S: Final = 5.0
+MIN_UPTIME_S: Final = 5.0
 """The uptime after which a failure can count as transient. A resource that fails sooner serves no clients."""
 
 
@@ -59,7 +59,7 @@ def deadline(resource: HostedResource) -> float | None:
     """Return when the next event `Tick` is due for the resource, or None."""
     match resource.phase:
         case Phase.STARTING | Phase.STOPPING:
-            return resource.silent_since_s + resource.intervals.pending_s
+            return resource.last_progress_s + resource.intervals.pending_s
         case Phase.ONLINE:
             return min(resource.next_looks_alive_s, resource.next_is_alive_s) if resource.polling is None else None
         case Phase.OFFLINE | Phase.TERMINATING:
@@ -86,14 +86,18 @@ def awaited_call(phase: Phase) -> Call | None:
 def step(resource: HostedResource, event: Event, now_s: float) -> Step:
     """Return the resource's new state after an event, and the effects that the resource host must execute."""
     match event:
-        case OnlineWanted():
+        case OnlineRequested():
             return _start_if_wanted(replace(resource, wanted_online=True), now_s)
-        case OfflineWanted(reason):
+        case OfflineRequested(reason):
             return _go_offline(replace(resource, wanted_online=False), reason, now_s)
         case TerminateRequested(detail):
-            outcome = ResourceStatus(ReportedState.OFFLINE, detail)
+            outcome = LifecycleState(ReportedState.OFFLINE, detail)
             resource = replace(resource, wanted_online=False)
-            return (resource, (Show(),)) if resource.phase is Phase.OFFLINE else _terminate(resource, outcome, now_s)
+            return (
+                (resource, (ReportState(),))
+                if resource.phase is Phase.OFFLINE
+                else _terminate(resource, outcome, now_s)
+            )
         case CallReturned(call, problem):
             return _call_returned(resource, problem, now_s) if call is awaited_call(resource.phase) else (resource, ())
         case StopFailed(detail):
@@ -102,7 +106,7 @@ def step(resource: HostedResource, event: Event, now_s: float) -> Step:
             return _progress_reported(resource, detail, number, now_s)
         case FailureReported(kind, detail):
             return _failure_reported(resource, kind, detail, now_s)
-        case Suspected():
+        case FailureSuspected():
             return _suspected(resource)
         case FailureCleared():
             return _failure_cleared(resource)
@@ -119,72 +123,77 @@ def step(resource: HostedResource, event: Event, now_s: float) -> Step:
 
 
 def _stop_failed(resource: HostedResource, detail: str, now_s: float) -> Step:
-    if resource.phase is not Phase.TERMINATING or resource.shown.state is ReportedState.UNABLE_TO_STOP:
+    if resource.phase is not Phase.TERMINATING or resource.reported.state is ReportedState.UNABLE_TO_STOP:
         return resource, ()
-    return _with_status(resource, ResourceStatus(ReportedState.UNABLE_TO_STOP, detail), now_s), (Show(),)
+    return _with_status(resource, LifecycleState(ReportedState.UNABLE_TO_STOP, detail), now_s), (ReportState(),)
 
 
 def _progress_reported(resource: HostedResource, detail: str, number: int, now_s: float) -> Step:
     if resource.phase not in (Phase.STARTING, Phase.STOPPING) or (detail, number) == resource.last_report:
         return resource, ()
-    resource = replace(resource, last_report=(detail, number), shown=replace(resource.shown, detail=detail))
-    return replace(resource, checkpoint=resource.checkpoint + 1, silent_since_s=now_s), (Show(),)
+    resource = replace(resource, last_report=(detail, number), reported=replace(resource.reported, detail=detail))
+    return replace(resource, checkpoint=resource.checkpoint + 1, last_progress_s=now_s), (ReportState(),)
 
 
 def _failure_cleared(resource: HostedResource) -> Step:
-    if resource.phase is not Phase.ONLINE or resource.shown.failure is None:
+    if resource.phase is not Phase.ONLINE or resource.reported.failure is None:
         return resource, ()
-    return replace(resource, shown=ResourceStatus(ReportedState.ONLINE)), (Show(),)
+    return replace(resource, reported=LifecycleState(ReportedState.ONLINE)), (ReportState(),)
 
 
 def _locked(resource: HostedResource, reason: str) -> Step:
     if resource.phase is Phase.OFFLINE or resource.locked == reason:
         return resource, ()
-    return replace(resource, locked=reason), (Show(),)
+    return replace(resource, locked=reason), (ReportState(),)
 
 
-def _with_status(resource: HostedResource, shown: ResourceStatus, now_s: float) -> HostedResource:
-    return replace(resource, shown=shown, since_s=now_s, checkpoint=0, silent_since_s=now_s, last_report=None)
+def _with_status(resource: HostedResource, reported: LifecycleState, now_s: float) -> HostedResource:
+    return replace(resource, reported=reported, since_s=now_s, checkpoint=0, last_progress_s=now_s, last_report=None)
 
 
 def _start_if_wanted(resource: HostedResource, now_s: float) -> Step:
     """Start the resource if it should be online and is offline. Report its state in any case."""
     if resource.phase is Phase.OFFLINE and resource.wanted_online:
-        shown = ResourceStatus(ReportedState.STARTING, "coming online")
+        reported = LifecycleState(ReportedState.STARTING, "coming online")
         resource = replace(resource, phase=Phase.STARTING, early_failure=None, suspected=False)
-        return _with_status(resource, shown, now_s), (Show(), CallOnline())
-    return resource, (Show(),)
+        return _with_status(resource, reported, now_s), (ReportState(), CallOnline())
+    return resource, (ReportState(),)
 
 
 def _go_offline(resource: HostedResource, reason: OfflineReason, now_s: float) -> Step:
     match resource.phase:
         case Phase.ONLINE:
-            shown = ResourceStatus(ReportedState.STOPPING, f"going offline: {reason.value}")
-            return _with_status(replace(resource, phase=Phase.STOPPING), shown, now_s), (Show(), CallOffline(reason))
+            reported = LifecycleState(ReportedState.STOPPING, f"going offline: {reason.value}")
+            return _with_status(replace(resource, phase=Phase.STOPPING), reported, now_s), (
+                ReportState(),
+                CallOffline(reason),
+            )
         case Phase.STARTING:
-            return _terminate(resource, ResourceStatus(ReportedState.OFFLINE, "stopped while coming online"), now_s)
+            return _terminate(resource, LifecycleState(ReportedState.OFFLINE, "stopped while coming online"), now_s)
         case Phase.OFFLINE:
             # An offline request to a failed resource succeeds (behaviours 03 §1.2).
-            if resource.shown.state is not ReportedState.OFFLINE:
-                resource = _with_status(resource, ResourceStatus(ReportedState.OFFLINE), now_s)
-            return resource, (Show(),)
+            if resource.reported.state is not ReportedState.OFFLINE:
+                resource = _with_status(resource, LifecycleState(ReportedState.OFFLINE), now_s)
+            return resource, (ReportState(),)
         case Phase.STOPPING:
-            return resource, (Show(),)
+            return resource, (ReportState(),)
         case Phase.TERMINATING:
-            return replace(resource, outcome=ResourceStatus(ReportedState.OFFLINE, resource.outcome.detail)), (Show(),)
+            return replace(resource, outcome=LifecycleState(ReportedState.OFFLINE, resource.outcome.detail)), (
+                ReportState(),
+            )
         case _ as unreachable:
             assert_never(unreachable)
 
 
-def _terminate(resource: HostedResource, outcome: ResourceStatus, now_s: float) -> Step:
+def _terminate(resource: HostedResource, outcome: LifecycleState, now_s: float) -> Step:
     if resource.phase is Phase.TERMINATING:
-        return resource, (Show(),)
-    shown = ResourceStatus(ReportedState.STOPPING, f"ending: {outcome.detail}")
+        return resource, (ReportState(),)
+    reported = LifecycleState(ReportedState.STOPPING, f"ending: {outcome.detail}")
     resource = replace(resource, phase=Phase.TERMINATING, outcome=outcome, polling=None)
-    return _with_status(resource, shown, now_s), (Show(), CallTerminate())
+    return _with_status(resource, reported, now_s), (ReportState(), CallTerminate())
 
 
-def _call_returned(resource: HostedResource, problem: ResourceStatus | None, now_s: float) -> Step:
+def _call_returned(resource: HostedResource, problem: LifecycleState | None, now_s: float) -> Step:
     match resource.phase:
         case Phase.STARTING if problem is None and resource.early_failure is None:
             resource = replace(
@@ -195,20 +204,20 @@ def _call_returned(resource: HostedResource, problem: ResourceStatus | None, now
                 next_is_alive_s=now_s if resource.suspected else now_s + resource.intervals.is_alive_s,
                 suspected=False,
             )
-            return _with_status(resource, ResourceStatus(ReportedState.ONLINE), now_s), (Show(),)
+            return _with_status(resource, LifecycleState(ReportedState.ONLINE), now_s), (ReportState(),)
         case Phase.STARTING:
             # The resource host must not retry a failed start. The resource's restart policy decides (behaviours 03
             # section 7).
-            outcome = problem or resource.early_failure or ResourceStatus(ReportedState.FAILED)
+            outcome = problem or resource.early_failure or LifecycleState(ReportedState.FAILED)
             return _terminate(replace(resource, wanted_online=False), outcome, now_s)
         case Phase.STOPPING if problem is None:
             stopped = replace(resource, phase=Phase.OFFLINE, locked="", maintained=False)
-            return _start_if_wanted(_with_status(stopped, ResourceStatus(ReportedState.OFFLINE), now_s), now_s)
+            return _start_if_wanted(_with_status(stopped, LifecycleState(ReportedState.OFFLINE), now_s), now_s)
         case Phase.STOPPING:
             detail = problem.detail if problem else ""
             return _terminate(
                 resource,
-                ResourceStatus(ReportedState.OFFLINE, f"killed, because it did not stop: {detail}"),
+                LifecycleState(ReportedState.OFFLINE, f"killed, because it did not stop: {detail}"),
                 now_s,
             )
         case Phase.TERMINATING:
@@ -225,17 +234,19 @@ def _call_returned(resource: HostedResource, problem: ResourceStatus | None, now
 
 
 def _failure_reported(resource: HostedResource, kind: FailureKind, detail: str, now_s: float) -> Step:
-    if kind is FailureKind.TRANSIENT and (resource.phase is not Phase.ONLINE or now_s < resource.since_s + STEADY_S):
+    if kind is FailureKind.TRANSIENT and (
+        resource.phase is not Phase.ONLINE or now_s < resource.since_s + MIN_UPTIME_S
+    ):
         kind = FailureKind.GENERAL
     if resource.phase is Phase.STARTING and kind is not FailureKind.EMBEDDED:
-        return replace(resource, early_failure=ResourceStatus(ReportedState.FAILED, detail, kind)), ()
+        return replace(resource, early_failure=LifecycleState(ReportedState.FAILED, detail, kind)), ()
     if resource.phase is not Phase.ONLINE:
         return resource, ()
     if kind is FailureKind.EMBEDDED:
-        return replace(resource, shown=ResourceStatus(ReportedState.ONLINE, detail, kind)), (Show(),)
+        return replace(resource, reported=LifecycleState(ReportedState.ONLINE, detail, kind)), (ReportState(),)
     if resource.maintained:
         return _ignore_failure(resource, detail)
-    return _terminate(replace(resource, wanted_online=False), ResourceStatus(ReportedState.FAILED, detail, kind), now_s)
+    return _terminate(replace(resource, wanted_online=False), LifecycleState(ReportedState.FAILED, detail, kind), now_s)
 
 
 def _suspected(resource: HostedResource) -> Step:
@@ -266,7 +277,7 @@ def _check_returned(resource: HostedResource, result: CheckReturned, now_s: floa
             resource = replace(resource, polling=None, next_looks_alive_s=looks_alive_s, next_is_alive_s=is_alive_s)
             return _ignore_failure(resource, "" if result.alive else result.detail or "the health check failed")
         case Poll.IS_ALIVE:
-            outcome = ResourceStatus(
+            outcome = LifecycleState(
                 ReportedState.FAILED, result.detail or "the health check failed", FailureKind.GENERAL
             )
             return _terminate(replace(resource, wanted_online=False), outcome, now_s)
@@ -279,10 +290,10 @@ def _maintenance_changed(resource: HostedResource, now_s: float, *, on: bool) ->
         return resource, ()
     resource = replace(resource, maintained=on)
     if on or resource.phase is not Phase.ONLINE:
-        return resource, (Show(),)
-    if resource.shown.failure is None:
-        resource = replace(resource, shown=ResourceStatus(ReportedState.ONLINE))
-    return replace(resource, next_is_alive_s=now_s), (Show(),)
+        return resource, (ReportState(),)
+    if resource.reported.failure is None:
+        resource = replace(resource, reported=LifecycleState(ReportedState.ONLINE))
+    return replace(resource, next_is_alive_s=now_s), (ReportState(),)
 
 
 def _ignore_failure(resource: HostedResource, detail: str) -> Step:
@@ -290,10 +301,10 @@ def _ignore_failure(resource: HostedResource, detail: str) -> Step:
 
     An embedded failure that the resource type has reported stays visible instead.
     """
-    shown = ResourceStatus(ReportedState.ONLINE, f"in maintenance, failure ignored: {detail}" if detail else "")
-    if not resource.maintained or resource.shown.failure is not None or shown == resource.shown:
+    reported = LifecycleState(ReportedState.ONLINE, f"in maintenance, failure ignored: {detail}" if detail else "")
+    if not resource.maintained or resource.reported.failure is not None or reported == resource.reported:
         return resource, ()
-    return replace(resource, shown=shown), (Show(),)
+    return replace(resource, reported=reported), (ReportState(),)
 
 
 def _tick(resource: HostedResource, now_s: float) -> Step:
@@ -306,6 +317,6 @@ def _tick(resource: HostedResource, now_s: float) -> Step:
         return replace(resource, polling=poll), (CallPoll(poll),)
     silence = f"no progress for {resource.intervals.pending_s:g} s"
     if resource.phase is Phase.STARTING:
-        outcome = ResourceStatus(ReportedState.FAILED, f"{silence} while coming online", FailureKind.GENERAL)
+        outcome = LifecycleState(ReportedState.FAILED, f"{silence} while coming online", FailureKind.GENERAL)
         return _terminate(replace(resource, wanted_online=False), outcome, now_s)
-    return _terminate(resource, ResourceStatus(ReportedState.OFFLINE, f"killed: {silence} while going offline"), now_s)
+    return _terminate(resource, LifecycleState(ReportedState.OFFLINE, f"killed: {silence} while going offline"), now_s)

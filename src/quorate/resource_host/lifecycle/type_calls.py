@@ -13,9 +13,9 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Itera
 from typing import Any, Final, TypeVar
 
 from quorate.model.resources.resource_type import NEVER_MS
-from quorate.resource_host.known_secrets import LOG_TEXT_LIMIT
+from quorate.resource_host.known_secrets import MAX_LOG_LENGTH
 from quorate.resource_host.lifecycle.calls import CallTable
-from quorate.resource_host.type_code import call_type, readable
+from quorate.resource_host.type_code import call_type, safe_text
 from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import LogLevel, ResourceFailed, ResourceProblem
 
@@ -31,30 +31,30 @@ class TypeCalls:
         self, resource_id: str, table: CallTable, log: Callable[[str, LogLevel, str], None], deadlock_timeout_ms: int
     ) -> None:
         self._resource_id, self._table, self._log = resource_id, table, log
-        self._one_call = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self._running: set[asyncio.Task[Any]] = set()
-        self.limit(deadlock_timeout_ms)
+        self.set_timeout(deadlock_timeout_ms)
 
-    def limit(self, deadlock_timeout_ms: int) -> None:
+    def set_timeout(self, deadlock_timeout_ms: int) -> None:
         """Set the timeout for all further calls."""
         self._timeout_s = NEVER_S if deadlock_timeout_ms == NEVER_MS else deadlock_timeout_ms / 1000
-        self._table.limits_s[self._resource_id] = self._timeout_s
+        self._table.timeouts_s[self._resource_id] = self._timeout_s
 
-    def forget(self) -> None:
+    def close(self) -> None:
         """Remove the timeout, because the resource is closed."""
-        self._table.limits_s.pop(self._resource_id, None)
+        self._table.timeouts_s.pop(self._resource_id, None)
 
     @contextlib.asynccontextmanager
-    async def alone(self, name: str, *, pending: bool = False) -> AsyncIterator[None]:
+    async def exclusive(self, name: str, *, pending: bool = False) -> AsyncIterator[None]:
         """Wait until no other call runs, then register `name` with the watchdog thread for the `with` block."""
-        async with self._one_call:
-            with self.listed(name, pending=pending):
+        async with self._lock:
+            with self.tracked(name, pending=pending):
                 yield
 
     @contextlib.contextmanager
-    def listed(self, name: str, *, pending: bool = False) -> Iterator[None]:
+    def tracked(self, name: str, *, pending: bool = False) -> Iterator[None]:
         """Register a call with the watchdog thread for the `with` block, without waiting for other calls."""
-        with self._table.running(self._resource_id, name, self._timeout_s, pending=pending):
+        with self._table.track(self._resource_id, name, self._timeout_s, pending=pending):
             yield
 
     def spawn(self, name: str, work: Coroutine[Any, Any, None]) -> None:
@@ -74,7 +74,7 @@ class TypeCalls:
         """
 
         async def work() -> Result:
-            async with self.alone(name, pending=True):
+            async with self.exclusive(name, pending=True):
                 return await call_type(call)
 
         task = self._start(name, work(), Exception)
@@ -88,15 +88,15 @@ class TypeCalls:
         cancelled = [task for task in self._running if not task.done()]
         for task in cancelled:
             task.cancel()
-        self._table.cancelled(self._resource_id)
+        self._table.mark_cancelled(self._resource_id)
         return cancelled
 
     def log_traceback(self, name: str) -> None:
         """Log the exception that is being handled, which the call `name` raised."""
         if isinstance(problem := sys.exception(), ResourceProblem):  # not a bug: the type has said what is wrong
-            self._log(self._resource_id, "error", readable(f"{name}: {problem}"))
+            self._log(self._resource_id, "error", safe_text(f"{name}: {problem}"))
             return
         *before, text = traceback.format_exc().splitlines(keepends=True)
-        while before and len(before[-1] + text) < LOG_TEXT_LIMIT - 20:  # whole lines, so that no secret is split
+        while before and len(before[-1] + text) < MAX_LOG_LENGTH - 20:  # whole lines, so that no secret is split
             text = before.pop() + text
-        self._log(self._resource_id, "error", readable(f"{name}: …{text}"))
+        self._log(self._resource_id, "error", safe_text(f"{name}: …{text}"))

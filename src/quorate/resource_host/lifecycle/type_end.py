@@ -11,20 +11,20 @@ from collections.abc import Awaitable, Callable
 from typing import Any, Final
 
 from quorate.resource_host.lifecycle.type_calls import TypeCalls
-from quorate.resource_host.type_code import call_type, readable
+from quorate.resource_host.type_code import call_type, safe_text
 from quorate.sdk.resource_type import LogLevel, ResourceType
 
 UNWIND_TIMEOUT_S: Final = 0.05
 """How long to wait for the type's canceled calls before `terminate` is called.
 
 It must be short, because the time for stopping resources (G) is only 100 ms in the profile `fast`."""
-TERMINATE_AGAIN_S: Final = 0.25
+TERMINATE_RETRY_S: Final = 0.25
 """The delay before a `terminate` that raised an exception is retried."""
 MAX_FAILURES: Final = 4
 """If `terminate` fails this many times, the resource counts as unable to stop.
 
 Its programs and addresses are then removed by force, or the failure is reported."""
-STOP_FAILED_AGAIN_S: Final = 2.0
+FAILED_STOP_RETRY_S: Final = 2.0
 """The interval between further `terminate` calls after a failed stop.
 
 An administrator may fix the cause in the meantime."""
@@ -62,21 +62,21 @@ class Terminator:
                 return
             if failures >= MAX_FAILURES:
                 on_failure(self._problem)
-            await asyncio.sleep(TERMINATE_AGAIN_S if failures < MAX_FAILURES else STOP_FAILED_AGAIN_S)
+            await asyncio.sleep(TERMINATE_RETRY_S if failures < MAX_FAILURES else FAILED_STOP_RETRY_S)
 
     async def _try_terminate(self, cancelled: list[asyncio.Task[Any]]) -> bool:
         """Call the type's `terminate`. Return True if all of the resource's programs and addresses are gone.
 
         If a canceled call was still running, call `terminate` again after it has finished.
         """
-        with self._calls.listed("terminate"):
+        with self._calls.tracked("terminate"):
             while True:
                 unwound = all(task.done() for task in cancelled)
                 try:
                     await call_type(self._type.terminate)
                 except Exception as cause:  # noqa: BLE001 - a type may raise anything, and something of it may be left
                     self._calls.log_traceback("terminate")
-                    self._problem = readable(cause)
+                    self._problem = safe_text(cause)
                     return False
                 if unwound:
                     return True
@@ -87,7 +87,7 @@ class Terminator:
 
         Return True if resources of this type use nothing else that would need cleaning up.
         """
-        with self._calls.listed("end by force"):
+        with self._calls.tracked("end by force"):
             try:
                 await self._force_cleanup()
             except OSError as cause:
@@ -95,5 +95,5 @@ class Terminator:
                 return False
         has_ended = not self._type.manifest.changes_more
         done = "it was killed" if has_ended else "its processes were killed, but its other changes remain"
-        self._log("warning", readable(f"{done}: {self._problem}"))
+        self._log("warning", safe_text(f"{done}: {self._problem}"))
         return has_ended

@@ -9,11 +9,11 @@ from typing import Any
 from quorate.sdk.resource_type import ResourceType
 from quorate.wire.host_channel import Open
 
-Notice = tuple[str, Callable[[], Coroutine[Any, Any, None]]]
+Notification = tuple[str, Callable[[], Coroutine[Any, Any, None]]]
 """The name of a notification, for logs and timeouts, and the callback that delivers it."""
 
 
-def notices(type_object: ResourceType, before: Open, now: Open) -> Iterator[Notice]:
+def notifications_for(type_object: ResourceType, before: Open, now: Open) -> Iterator[Notification]:
     """Yield, in order, the notifications that a resource type must get after a spec change.
 
     Other resources appear under their current names, or under their last names if they no longer exist.
