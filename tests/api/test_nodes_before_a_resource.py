@@ -12,7 +12,7 @@ from in_memory.two_nodes import TwoNodes
 
 from quorate.client import open_cluster
 from quorate.model.resources.node_check import VALUES_WORK, NodeCheck, PreflightRequest, PreflightResult
-from quorate.resources.replicated_disk.content import Content
+from quorate.resources.replicated_disk.content import DiskContent
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.node_checks import content_checks
 from quorate.schema.can_run import CanRunRequest, CanRunResponse
@@ -244,7 +244,7 @@ def test_properties_that_one_node_cannot_use_are_not_stored_in_any_way(nodes: Tw
 def test_replicated_disk_is_refused_if_a_disk_has_data_or_another_size(nodes: TwoNodes) -> None:
     settings = Settings("/dev/a", 0, 0, "none", None, 100, 0)
     for world, signatures in zip(nodes.worlds, ((), ("ext4",)), strict=True):
-        found = Content(size_bytes=world.node << 30, signatures=signatures)
+        found = DiskContent(size_bytes=world.node << 30, signatures=signatures)
         world.checks["replicated_disk"] = content_checks(found, settings, f"node{world.node}")
 
     printed = create(nodes, "replicated_disk", "--set", "device=/dev/a", "--possible-owner", "node1,node2", status=2)

@@ -144,18 +144,18 @@ def cloud() -> Iterator[Served]:
 @pytest.mark.needs("cloud")
 async def test_hcloud_moves_a_floating_ip_and_its_errors_are_passed_on(cloud: Served) -> None:
     first, second = [await cloud.provider(machine, provider="hetzner", token=TOKEN) for machine in (1, 2)]
-    assert await first.elsewhere() == "no server"
+    assert await first.other_target() == "no server"
     await second.assign()
-    assert (await first.elsewhere(), await second.elsewhere()) == ("server 2", "")
+    assert (await first.other_target(), await second.other_target()) == ("server 2", "")
     cloud.refuses = True
     with pytest.raises(CloudError, match="locked"):
         await first.assign()
     with pytest.raises(CloudError, match="unable to authenticate"):
-        await (await cloud.provider(1, provider="hetzner", token="x" * 64)).elsewhere()
+        await (await cloud.provider(1, provider="hetzner", token="x" * 64)).other_target()
     with pytest.raises(CloudError, match="has no Floating IP"):
-        await (await cloud.provider(1, provider="hetzner", token=TOKEN, address="192.0.2.11")).elsewhere()
+        await (await cloud.provider(1, provider="hetzner", token=TOKEN, address="192.0.2.11")).other_target()
     in_network = await cloud.provider(1, provider="hetzner", token=TOKEN, address="2001:db8::5")
-    assert await in_network.elsewhere() == "no server"
+    assert await in_network.other_target() == "no server"
 
 
 @pytest.mark.needs("cloud")
@@ -163,16 +163,16 @@ async def test_hcloud_moves_a_floating_ip_and_its_errors_are_passed_on(cloud: Se
 async def test_aws_takes_a_private_address_from_another_machine(cloud: Served) -> None:
     cloud.owner = "2"
     provider = await cloud.provider(1, provider="aws-private", address="10.77.9.80")
-    assert await provider.elsewhere()
+    assert await provider.other_target()
     await provider.assign()
-    assert (await provider.elsewhere(), cloud.owner) == ("", "1")
+    assert (await provider.other_target(), cloud.owner) == ("", "1")
 
 
 @pytest.mark.needs("cloud")
 @pytest.mark.slow
 async def test_aws_route_names_the_source_check_as_an_obstacle(cloud: Served) -> None:
     provider = await cloud.provider(1, provider="aws-route", route_tables=["rtb-1"])
-    assert "eni-1 --no-source-dest-check" in await provider.obstacle()
+    assert "eni-1 --no-source-dest-check" in await provider.traffic_problem()
 
 
 @pytest.mark.needs("cloud")

@@ -21,11 +21,11 @@ from own_user import OWN_USER
 from quorate.model.resources.resource_type import complete_properties
 from quorate.resources import BUILT_IN, FAMILIES, find_manifest, find_type
 from quorate.resources.existing_data import require_no_server
-from quorate.resources.own_daemons import OwnDaemons
+from quorate.resources.own_daemons import DaemonTracker
 from quorate.resources.redis.manifest import Settings
-from quorate.resources.redis.server import ports_of
+from quorate.resources.redis.server import server_ports
 from quorate.resources.server_ports import ServerPorts
-from quorate.resources.server_processes import FINDERS, MOVED_MARK, ServerKey, find_machine, find_server
+from quorate.resources.server_processes import FINDERS, MIGRATION_MARKER_URI, ServerKey, find_server, find_vm
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.memory import MemoryContext, MemorySandbox, World
@@ -152,7 +152,7 @@ async def test_redis_needs_one_address_of_a_name_and_no_optional_one(
                 break
         else:
             pytest.fail("no two ports are free")
-        assert (await ports_of(settings).fault(SandboxWith(os.getpid())) == "") == is_content
+        assert (await server_ports(settings).fault(SandboxWith(os.getpid())) == "") == is_content
 
 
 async def test_redis_is_found_through_a_link_but_its_repair_tool_is_not(tmp_path: Path) -> None:
@@ -186,13 +186,13 @@ def test_machine_counts_unless_it_waits_after_a_migration_by_the_cluster(tmp_pat
         for domain in ("mail", "stale"):
             (tmp_path / f"{domain}.pid").write_text(str(qemu.pid))
             for state, mark, counts in (
-                ("paused", MOVED_MARK, False),
-                ("running", MOVED_MARK, True),
+                ("paused", MIGRATION_MARKER_URI, False),
+                ("running", MIGRATION_MARKER_URI, True),
                 ("paused", "", True),
             ):
                 (tmp_path / f"{domain}.xml").write_text(f"<domstatus state='{state}'>{mark}")
-                assert (find_machine(domain, tmp_path) is not None) == (counts and domain == "mail")
-    assert find_machine("mail", tmp_path) is None
+                assert (find_vm(domain, tmp_path) is not None) == (counts and domain == "mail")
+    assert find_vm("mail", tmp_path) is None
 
 
 @pytest.mark.root
@@ -200,7 +200,7 @@ def test_user_who_gets_the_number_in_an_old_pid_file_is_no_machine(tmp_path: Pat
     with lookalike("qemu", tmp_path, "guest=mail", user=65_534) as imitation:
         (tmp_path / "mail.pid").write_text(str(imitation.pid))
         os.utime(tmp_path / "mail.pid", (0, 0))
-        assert find_machine("mail", tmp_path) is None
+        assert find_vm("mail", tmp_path) is None
 
 
 def start_daemon(directory: Path, command: str) -> int:
@@ -222,11 +222,11 @@ def start_daemon(directory: Path, command: str) -> int:
 async def test_empty_sandbox_is_a_failure_only_if_its_daemon_runs_outside(
     tmp_path: Path, first: str, successor: str, *, fails: bool
 ) -> None:
-    daemons = OwnDaemons()
+    daemons = DaemonTracker()
     own = await in_thread(start_daemon, tmp_path, f"{first} 60")
     await daemons.check(SandboxWith(own))
     os.kill(own, signal.SIGKILL)
-    daemons.note_exit()
+    daemons.record_exit()
     pid = await in_thread(start_daemon, tmp_path, successor)
     try:
         with pytest.raises(ResourceFailed, match=f"process {pid}") if fails else contextlib.nullcontext():

@@ -40,7 +40,7 @@ from quorate.cli.property_values import parse_properties
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
 from quorate.resources.postgresql.manifest import MANIFEST
-from quorate.resources.postgresql.positions import log_place, place_text
+from quorate.resources.postgresql.positions import format_lsn, parse_lsn
 from quorate.resources.postgresql.session import QueryFailed
 from quorate.sdk.memory import MemoryContext
 from quorate.sdk.replicated_type import Promotion
@@ -560,4 +560,4 @@ async def test_no_acknowledged_row_is_lost_in_two_hundred_random_failures(replic
 
 @pytest.mark.parametrize(("place", "text"), [(0x28, "0/28"), (0x1F_A000_0028, "1F/A0000028")])
 def test_place_in_the_log_is_written_as_postgresql_writes_it(place: int, text: str) -> None:
-    assert (place_text(place), log_place(text)) == (text, place)
+    assert (format_lsn(place), parse_lsn(text)) == (text, place)

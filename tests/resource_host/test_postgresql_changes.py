@@ -30,9 +30,9 @@ from servers.postgresql_programs import PROGRAMS, programs_of
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import Lag
 from quorate.resources.postgresql import changes, copies, lag, slots
-from quorate.resources.postgresql.disk_check import WRITE
+from quorate.resources.postgresql.disk_check import CHECK_SCRIPT
 from quorate.resources.postgresql.resource import Postgresql
-from quorate.resources.postgresql.server import USUAL_SOCKETS
+from quorate.resources.postgresql.server import DEFAULT_SOCKET_DIRECTORY
 from quorate.sdk.replicated_type import Promotion
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
@@ -229,7 +229,7 @@ async def test_new_minor_version_is_pending_until_the_restart(
     for program in PROGRAMS.iterdir():
         (directory / program.name).symlink_to(program)
     change(first, program_folder=str(directory))
-    monkeypatch.setattr(changes, "LOOK_S", 0.0)
+    monkeypatch.setattr(changes, "POLL_INTERVAL_S", 0.0)
     await first.create()
     await replicas.promote(1, 1)
     await ask_as_host(first)
@@ -238,7 +238,7 @@ async def test_new_minor_version_is_pending_until_the_restart(
     (directory / "postgres").write_text(f'#!/bin/sh\nexec {PROGRAMS}/postgres "$@"\n')
     (directory / "postgres").chmod(0o755)
     await ask_as_host(first)
-    assert first.details().pending == (changes.NEW_PROGRAMS,)
+    assert first.details().pending == (changes.NEW_BINARIES,)
     await first.offline()
     await first.online()
     await ask_as_host(first)
@@ -246,7 +246,7 @@ async def test_new_minor_version_is_pending_until_the_restart(
 
     # Programs of the administrator find the server without options, and may copy it.
     as_postgres = ("setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups")
-    place = ("-h", USUAL_SOCKETS, "-p", str(PORT))
+    place = ("-h", DEFAULT_SOCKET_DIRECTORY, "-p", str(PORT))
     identity = await output_of(*as_postgres, f"{PROGRAMS}/psql", "-XAt", *place, "replication=true", "-c", "SHOW port")
     assert identity == f"{PORT}\n"
 
@@ -304,15 +304,15 @@ async def test_replica_without_progress_says_why_and_the_primary_knows_its_lag(
 
 
 def test_lag_is_the_age_of_the_oldest_change_that_a_replica_lacks() -> None:
-    lags = lag.Lags()
-    lags.note(100, {"n2": 100, "n3": 100}, 0.0)
-    lags.note(100, {"n2": 100, "n3": 100}, 500.0)
-    lags.note(200, {"n2": 150}, 501.0)
-    assert lags.of == {"n2": Lag(size_bytes=50), "n3": Lag(size_bytes=100)}, "a time without changes is no lag"
+    lags = lag.LagTracker()
+    lags.record(100, {"n2": 100, "n3": 100}, 0.0)
+    lags.record(100, {"n2": 100, "n3": 100}, 500.0)
+    lags.record(200, {"n2": 150}, 501.0)
+    assert lags.by_node == {"n2": Lag(size_bytes=50), "n3": Lag(size_bytes=100)}, "a time without changes is no lag"
     for second in range(1, 3 * lag.MAX_SAMPLES):
-        lags.note(200 + second, {"n2": 198 + second}, 501.0 + second)
-    assert lags.of["n2"] == Lag(size_bytes=2, age_s=1)
-    assert lags.of["n3"].age_s > 2 * lag.MAX_SAMPLES
+        lags.record(200 + second, {"n2": 198 + second}, 501.0 + second)
+    assert lags.by_node["n2"] == Lag(size_bytes=2, age_s=1)
+    assert lags.by_node["n3"].age_s > 2 * lag.MAX_SAMPLES
     assert len(lags._samples) <= lag.MAX_SAMPLES
 
 
@@ -340,7 +340,7 @@ async def test_copies_use_the_directory_for_the_log_and_their_failures_spare_the
     assert (await checkpoints(), os.listdir(log)) == (before, ["of somebody"])  # noqa: PTH208 - only names
     shutil.rmtree(log)
 
-    monkeypatch.setattr(copies, "FIRST_PAUSE_S", 3600.0)
+    monkeypatch.setattr(copies, "MIN_BACKOFF_S", 3600.0)
     (replicas.directory / "n1/unreadable").touch(0o000)
     seen = set[str]()
     for _ in range(3):
@@ -490,7 +490,7 @@ def test_interrupted_check_of_a_disk_leaves_no_foreign_file_in_a_tablespace(tmp_
         directory.mkdir(parents=True)
     (data / "PG_VERSION").write_text("15\n")
     (data / "pg_tblspc/7").symlink_to(space)
-    subprocess.run(("sh", "-c", f"rm() {{ :; }}; {WRITE}", "sh", data), check=True)
+    subprocess.run(("sh", "-c", f"rm() {{ :; }}; {CHECK_SCRIPT}", "sh", data), check=True)
     assert [path.parent.name for path in space.rglob("pgsql_tmp*")] == ["PG_15_1"]
-    subprocess.run(("sh", "-c", WRITE, "sh", data), check=True)
+    subprocess.run(("sh", "-c", CHECK_SCRIPT, "sh", data), check=True)
     assert list(tmp_path.rglob("pgsql_tmp*")) == []

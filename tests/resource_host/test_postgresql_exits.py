@@ -22,8 +22,8 @@ from real_nodes.postgresql_replicas import (
 
 from quorate.resource_host.lifecycle import phases, state_machine
 from quorate.resources.postgresql import lag, server
-from quorate.resources.postgresql.crash import crash_in, find_crash
-from quorate.resources.postgresql.positions import LogState, read_primary
+from quorate.resources.postgresql.crash import find_crash, parse_crash
+from quorate.resources.postgresql.positions import WalStatus, parse_primary_state
 from quorate.sdk.memory import MemoryContext
 from quorate.sdk.replicated_type import ReplicaPosition
 from quorate.sdk.resource_type import ResourceFailed
@@ -75,19 +75,29 @@ def test_end_of_each_timeline_is_sent_from_the_first_file_of_the_next(
 ) -> None:
     files = " ".join(f"{timeline:08X}{number:016X}" for timeline, number in oldest.items())
     history = "1\t0/5000064\tno reason\n2\t0/50000C8\tno reason"
-    primary = read_primary([("data", "00000003", str(6 * SEGMENT), files, str(SEGMENT), history)])
+    primary = parse_primary_state([("data", "00000003", str(6 * SEGMENT), files, str(SEGMENT), history)])
     assert primary is not None
     assert primary.can_continue(ReplicaPosition("data", (1, place))) == fits
 
 
 def test_replica_gives_up_only_after_a_long_time_in_which_the_primary_answers() -> None:
-    stall = lag.Stall(0.0)
-    stall.note(
-        LogState(data="d", generation=1, is_standby=True, newest=1, on_disk=1, waits=True, receiver="", replay=""), 0.0
+    stall = lag.StallDetector(0.0)
+    stall.record(
+        WalStatus(
+            system_id="d",
+            generation=1,
+            is_standby=True,
+            newest_lsn=1,
+            flush_lsn=1,
+            is_waiting=True,
+            receiver="",
+            replay="",
+        ),
+        0.0,
     )
-    assert not stall.is_hopeless("it cannot reach the primary", 1000.0)
-    assert not stall.is_hopeless("", 1001.0)
-    assert stall.is_hopeless("", 1001.0 + lag.GIVE_UP_S)
+    assert not stall.needs_rebuild("it cannot reach the primary", 1000.0)
+    assert not stall.needs_rebuild("", 1001.0)
+    assert stall.needs_rebuild("", 1001.0 + lag.REBUILD_AFTER_S)
 
 
 @pytest.mark.needs("postgresql")
@@ -98,7 +108,7 @@ async def test_sealed_replica_that_cannot_reach_its_new_primary_is_stalled(
 ) -> None:
     await replicas.start(2)
     await replicas.sealed_positions(2)
-    monkeypatch.setattr(lag, "CONNECT_S", 0.0)
+    monkeypatch.setattr(lag, "CONNECT_STALL_S", 0.0)
     await replicas[2].stand_by(at(3))
     await replicas[2].position()
     assert f"cannot reach the primary on n3 (127.0.0.3, port {PORT})" in replicas[2].details().stall
@@ -154,7 +164,7 @@ async def test_copy_is_given_up_if_the_primary_has_removed_the_wal_that_makes_it
     await second._server.start(standby=True)
     async with asyncio.timeout(TIMEOUT_S):
         with pytest.raises(ResourceFailed, match="has removed WAL"):
-            await second._become_whole(at(1))
+            await second._wait_until_consistent(at(1))
     await second.terminate()
 
 
@@ -167,7 +177,7 @@ async def test_copy_is_given_up_if_the_primary_has_removed_the_wal_that_makes_it
     ],
 )
 def test_only_signals_that_a_query_can_cause_are_transient(process: str, number: int, kind: str) -> None:
-    found = crash_in(f"12:00 UTC [1] LOG:  {process} (PID 7) was terminated by signal {number}: Killed".encode())
+    found = parse_crash(f"12:00 UTC [1] LOG:  {process} (PID 7) was terminated by signal {number}: Killed".encode())
     assert found is not None
     assert found[0] == kind
 

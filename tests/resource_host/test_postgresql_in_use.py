@@ -27,7 +27,7 @@ from servers.postgresql_programs import PROGRAMS, VERSION
 
 from quorate.model.resources.properties import check_value
 from quorate.resources.postgresql.manifest import MANIFEST
-from quorate.resources.postgresql.members import without_backlog
+from quorate.resources.postgresql.members import caught_up_standbys
 from quorate.resources.postgresql.resource import Postgresql
 from quorate.resources.postgresql.session import QueryRefused
 from quorate.resources.redis import manifest as redis
@@ -168,11 +168,11 @@ async def test_readers_and_paused_replay_do_not_keep_a_sealed_replica_from_answe
 
 def test_replica_with_a_long_backlog_does_not_count_unless_it_is_the_best() -> None:
     applied = {"n2": 1000 << 20, "n3": 900 << 20, "n4": 100 << 20}
-    assert without_backlog(applied, members=("n2", "n3", "n4"), num_sync=1) == {"n2", "n3"}
-    assert without_backlog(applied, members=("n2",), num_sync=1) == {"n2"}, "a replica returns only when it is near"
-    assert without_backlog(applied, members=("n2", "n4"), num_sync=2) == {"n2", "n3", "n4"}
-    assert "n4" in without_backlog(applied, members=("n4",), num_sync=1), "the others may never be synchronous"
-    assert without_backlog({"n4": 0}, members=("n4",), num_sync=1) == {"n4"}
+    assert caught_up_standbys(applied, members=("n2", "n3", "n4"), num_sync=1) == {"n2", "n3"}
+    assert caught_up_standbys(applied, members=("n2",), num_sync=1) == {"n2"}, "a replica returns only when it is near"
+    assert caught_up_standbys(applied, members=("n2", "n4"), num_sync=2) == {"n2", "n3", "n4"}
+    assert "n4" in caught_up_standbys(applied, members=("n4",), num_sync=1), "the others may never be synchronous"
+    assert caught_up_standbys({"n4": 0}, members=("n4",), num_sync=1) == {"n4"}
 
 
 async def test_alter_system_cannot_end_the_replication(replicas: Replicas) -> None:

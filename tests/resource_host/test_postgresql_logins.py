@@ -32,11 +32,11 @@ from real_nodes.postgresql_replicas import (
 )
 
 from quorate.adapters import pki
-from quorate.resources.postgresql.configuration import ReplicationSetting, replication_values
+from quorate.resources.postgresql.configuration import ReplicationConfig, replication_values
 from quorate.resources.postgresql.folders import RUN_DIRECTORY
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.session import QueryFailed, Session
-from quorate.resources.postgresql.tls import METHODS, Login, Proof
+from quorate.resources.postgresql.tls import HBA_METHODS, AuthMethod, Login
 from quorate.sdk.replicated_type import Replica
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("postgresql")]
@@ -134,11 +134,11 @@ async def check_key_replacement(replicas: Replicas) -> None:
     check_nothing_lost(await writers.lost(1))
 
 
-@pytest.mark.parametrize("proof", METHODS)
-def test_longest_description_of_a_primary_fits_into_the_buffer_of_postgresql(proof: Proof, tmp_path: Path) -> None:
+@pytest.mark.parametrize("proof", HBA_METHODS)
+def test_longest_description_of_a_primary_fits_into_the_buffer_of_postgresql(proof: AuthMethod, tmp_path: Path) -> None:
     settings = postgresql(1, tmp_path).read_settings(Settings)
     primary, login = Replica("n1", ":".join(["ffff"] * 8)), Login(proof, "Quorate resource 0123456789abcdef")
-    setting = ReplicationSetting(primary=primary, login=login)
+    setting = ReplicationConfig(primary=primary, login=login)
     assert 0 < len(replication_values(setting, settings, f"{RUN_DIRECTORY}/{uuid.uuid4()}", "n" * 63)[-1]) < 1024
 
 

@@ -20,12 +20,12 @@ from servers.postgresql_programs import DEFAULTS
 from quorate.model.base import replace
 from quorate.model.resources.database_jobs import DatabaseJob, DatabaseJobRequest, RestoreTarget
 from quorate.model.resources.replication import BackupTimes
-from quorate.resources.postgresql.backups.backups import ARCHIVER, Backups, is_verification_due
-from quorate.resources.postgresql.backups.catalog import read_catalog, read_history
-from quorate.resources.postgresql.backups.keeper import due_kind
+from quorate.resources.postgresql.backups.backups import ARCHIVER_QUERY, Backups, is_verification_due
+from quorate.resources.postgresql.backups.catalog import parse_catalog, parse_history
+from quorate.resources.postgresql.backups.keeper import due_backup_type
 from quorate.resources.postgresql.backups.other_data import Origin
 from quorate.resources.postgresql.backups.record import BackupRecord
-from quorate.resources.postgresql.backups.writer import Writer, access, last_timeline
+from quorate.resources.postgresql.backups.writer import Writer, last_timeline, repository_access
 from quorate.resources.postgresql.folders import Directories
 from quorate.resources.postgresql.server import Server
 from quorate.resources.postgresql.session import Row
@@ -103,7 +103,7 @@ class Primary(Server):
 
     @override
     async def query(self, *statements: str, kind: str = "", timeout_s: float = 0) -> list[Row]:
-        if statements == (ARCHIVER,):
+        if statements == (ARCHIVER_QUERY,):
             return [("t", "0", "f", "f")]
         if "pg_tablespace" in statements[0]:
             return [("",)]
@@ -134,7 +134,7 @@ class Node:
         )
         self.context, directories = MemoryContext({}, World()), Directories("id")
         self.context.processes = Shells(World())
-        directories.run, directories.programs = directory / "run", self.programs
+        directories.run, directories.bindir = directory / "run", self.programs
         process = Primary(
             self.context, self.settings, directories.run, lambda: None, lambda: self.programs, lambda: "15"
         )
@@ -154,7 +154,7 @@ class Node:
     async def keep(self) -> None:
         """Let a new primary do its work."""
         await self.backups.before_promotion()
-        await self.backups.step()
+        await self.backups.step_as_primary()
         await self.finish()
 
     async def finish(self) -> None:
@@ -166,21 +166,21 @@ class Node:
 
     async def restore(self, name: str, target: RestoreTarget, action: Any = "restore", **more: Any) -> DatabaseJob:
         request = msgspec.to_builtins(DatabaseJobRequest(group="db", id=name, action=action, target=target, **more))
-        await self.backups.job(request)
+        await self.backups.handle_job(request)
         await self.finish()
-        return msgspec.convert(await self.backups.job(request), DatabaseJob)
+        return msgspec.convert(await self.backups.handle_job(request), DatabaseJob)
 
 
 def test_file_with_the_end_of_a_timeline_belongs_to_the_next_one() -> None:
-    history = read_history(5, "1\t0/200000\tx\n\n3\t0/2000A0\tx\n4\t0/3FFFF0\tx\n")
-    assert [name[7] + name[-1] for name in history.files(MIB + 40, 5 * MIB + 40, MIB)] == ["11", "42", "53", "54"]
+    history = parse_history(5, "1\t0/200000\tx\n\n3\t0/2000A0\tx\n4\t0/3FFFF0\tx\n")
+    assert [name[7] + name[-1] for name in history.segments(MIB + 40, 5 * MIB + 40, MIB)] == ["11", "42", "53", "54"]
 
 
 def test_missed_backup_is_due_and_a_full_one_replaces_the_incremental_one() -> None:
     sunday_s, day_s = datetime(2026, 12, 20, 2).astimezone().timestamp(), 86400
-    full = read_catalog(info(("full", 1, 1, sunday_s))).backups
+    full = parse_catalog(info(("full", 1, 1, sunday_s))).backups
     times = (sunday_s + 60, sunday_s + day_s - 1, sunday_s + day_s, sunday_s + 9 * day_s)
-    assert [due_kind(DEFAULTS, full, now_s) for now_s in times] == ["", "", "incr", "full"]
+    assert [due_backup_type(DEFAULTS, full, now_s) for now_s in times] == ["", "", "incr", "full"]
 
 
 async def test_primary_archives_what_is_missing_and_makes_a_backup_only_after_a_lost_file(tmp_path: Path) -> None:
@@ -213,7 +213,7 @@ async def test_stanza_is_upgraded_only_for_data_that_an_adoption_has_given_up(tm
     node.prepare(info=info(("full", 1, 1, 0), data=6), later=info(("full", 2, 5, 9)))
     await node.keep()
     assert "belongs to another database" in node.backups.problem
-    await node.backups.other_data.put_in_place(node.settings, Adoption(1, "", ("6",), 1))
+    await node.backups.other_data.adopt(node.settings, Adoption(1, "", ("6",), 1))
     await node.keep()
     await node.restore("a", RestoreTarget(), "take")
     assert node.calls("stanza") == ["stanza-upgrade"]
@@ -238,7 +238,7 @@ async def test_archive_keeps_its_own_files_of_earlier_timelines(
     node.prepare(get=str(get), push=str(push))
     (node.data / "pg_wal/00000003.history").touch()
     await node.backups.before_promotion()
-    await node.backups._repository.let_archiver("write")
+    await node.backups._repository.set_archiver("write")
     assert (await node.archive(file), len(node.calls("push"))) == (status, pushes)
 
 
@@ -258,11 +258,11 @@ async def test_restored_log_ends_at_the_target_and_adoption_keeps_the_previous_d
     assert (other / "pg_wal/000000010000000000000003").read_bytes() == b"y\n" * 8 + bytes(MIB - 16)
 
     data = node.backups.other_data
-    assert await data.is_given_up(node.settings, ("7",))
+    assert await data.is_discarded(node.settings, ("7",))
     for _ in range(2):  # the node has crashed before it could report
-        assert await data.put_in_place(node.settings, Adoption(4, str(other), ("7",), 1)) == 2
+        assert await data.adopt(node.settings, Adoption(4, str(other), ("7",), 1)) == 2
         assert node.other_directories() == ["data.replaced-4"]
-    assert not await data.is_given_up(node.settings, ("7",))
+    assert not await data.is_discarded(node.settings, ("7",))
 
 
 async def test_restore_that_would_fill_the_disk_is_refused_and_a_plan_makes_no_directory(tmp_path: Path) -> None:
@@ -299,7 +299,7 @@ async def test_data_that_are_not_ready_cannot_be_adopted(tmp_path: Path, file: s
     node = Node(tmp_path)
     (tmp_path / file).touch()
     with pytest.raises(ResourceFailed, match=words):
-        await node.backups.other_data.put_in_place(node.settings, Adoption(1))
+        await node.backups.other_data.adopt(node.settings, Adoption(1))
 
 
 @pytest.mark.parametrize(
@@ -323,8 +323,11 @@ async def test_data_that_are_not_ready_cannot_be_adopted(tmp_path: Path, file: s
 def test_only_the_recorded_resource_writes_and_each_restores_its_own_timeline(
     known: dict[str, Any], writer: Writer | None, origin: Origin, allowed: str, timeline: int
 ) -> None:
-    record, catalog = BackupRecord(writer="own", **known), read_catalog(info(("full", 1, 1, 0)))
-    assert (access(record, writer, catalog, "7", origin), last_timeline(record, writer, 6)) == (allowed, timeline)
+    record, catalog = BackupRecord(writer="own", **known), parse_catalog(info(("full", 1, 1, 0)))
+    assert (repository_access(record, writer, catalog, "7", origin), last_timeline(record, writer, 6)) == (
+        allowed,
+        timeline,
+    )
 
 
 async def test_reader_archives_nothing_until_it_takes_the_repository(tmp_path: Path) -> None:
@@ -351,7 +354,7 @@ async def test_node_that_sees_another_repository_says_so_and_begins_no_new_one(t
     for node in (first, second):
         await node.backups.stop_primary()
         for _ in range(2):
-            await node.backups._watch(runs=True)
+            await node.backups._check_standby(runs=True)
     assert (first.backups.problem, "not the one that the primary writes to" in second.backups.problem) == ("", True)
     with pytest.raises(ResourceFailed, match="lacks the newest backup, full5"):
         await second.restore("a", RestoreTarget(), "plan")
@@ -371,7 +374,7 @@ async def test_verification_is_recorded_and_leaves_no_directory(tmp_path: Path) 
     node.prepare(info=info(("full", 2, 5, 9)), names="00000002.history", said="shutdown at recovery target")
     node.prepare(pg_isready=works, pg_checksums=works, pg_dumpall=f"{works}exit 1")
     await node.keep()
-    await node.backups.step()
+    await node.backups.step_as_primary()
     await node.finish()
     assert "the verification has failed" in node.backups.problem
     assert (node.backups.times, node.other_directories()) == (BackupTimes(backup_s=10), [])
@@ -395,7 +398,7 @@ async def test_disk_work_of_several_tasks_does_not_look_like_a_hanging_disk(tmp_
 @pytest.mark.parametrize("writer", [None, Writer(id="other")])
 def test_writer_keeps_its_wal_if_the_share_of_another_database_is_mounted(writer: Writer | None) -> None:
     record = BackupRecord(writer="own", timeline=2)
-    assert access(record, writer, read_catalog(info(data=6)), "7", Origin()) == "missing"
+    assert repository_access(record, writer, parse_catalog(info(data=6)), "7", Origin()) == "missing"
 
 
 @pytest.mark.parametrize(("branch", "is_own"), [("300028", True), ("200028", False)])
@@ -405,7 +408,7 @@ async def test_reader_follows_its_own_timeline_only_if_version_1_0_has_archived_
     node = Node(tmp_path)
     node.prepare(info=info(("full", 1, 1, 9)), names="00000002.history 00000003.history")
     node.prepare(pgbackrest=PGBACKREST.replace("300028", branch))
-    await node.backups.other_data.put_in_place(node.settings, Adoption(1, "", ("5",), 1))
+    await node.backups.other_data.adopt(node.settings, Adoption(1, "", ("5",), 1))
     await node.keep()
     plan = await node.restore("a", RestoreTarget(), "plan")
     assert ("does not follow timeline 3" in str(plan.warnings)) == is_own
@@ -420,8 +423,8 @@ async def test_interrupted_verification_does_not_begin_again_on_the_next_primary
     node.prepare(info=info(("full", 2, 5, 9)), names="00000002.history")
     for runs in (1, 0):
         await node.keep()
-        async with node.backups._primary()._one_look:  # the verification waits here
-            await node.backups.step()
+        async with node.backups._primary()._check_lock:  # the verification waits here
+            await node.backups.step_as_primary()
             running = len(node.backups._jobs.running("verify"))
             await node.backups.stop_all()
         assert running == runs
@@ -454,7 +457,7 @@ async def test_standby_says_that_it_could_not_write_to_the_repository(tmp_path: 
     (tmp_path / "archive").mkdir()
     (tmp_path / "archive/main").symlink_to("/proc/sys")  # not even root can write there
     for _ in range(2):
-        await node.backups._watch(runs=True)
+        await node.backups._check_standby(runs=True)
     assert "cannot write to the repository" in node.backups.problem
 
 
@@ -478,7 +481,7 @@ async def test_rest_of_a_verification_in_a_tablespace_does_not_prevent_a_new_cop
     (space / "restored-a/PG_15_1").mkdir(parents=True)
     (tmp_path / "data.restored-a.incomplete").write_text(f"id\0{space}/restored-a")
     await node.backups.before_rebuild()
-    assert await Directories("id").replaceable(node.settings, [str(space)]) == (str(space),)
+    assert await Directories("id").check_replaceable(node.settings, [str(space)]) == (str(space),)
 
 
 async def test_data_with_a_server_cannot_be_adopted_even_without_its_lock(tmp_path: Path) -> None:

@@ -9,8 +9,8 @@ import pytest
 from servers.postgresql_programs import DEFAULTS
 
 from quorate.model.base import replace
-from quorate.resources.packages import install_step
-from quorate.resources.postgresql.programs import NoPrograms, find_programs
+from quorate.resources.packages import install_hint
+from quorate.resources.postgresql.programs import NoBinaries, find_bindir
 
 SOURCE = Path(__file__).parents[2] / "src"
 
@@ -26,27 +26,27 @@ def test_data_choose_the_version_of_postgresql_and_a_new_database_gets_the_newes
     debian = install(tmp_path / "usr/lib/postgresql/15/bin", "15")
     pgdg, rhel = install(tmp_path / "usr/pgsql-17/bin", "17"), install(tmp_path / "usr/bin", "16")
     install(tmp_path / "usr/lib/postgresql/19/bin", "19")
-    assert [find_programs(DEFAULTS, version, tmp_path) for version in ("15", "16", "17", "")] == [
+    assert [find_bindir(DEFAULTS, version, tmp_path) for version in ("15", "16", "17", "")] == [
         debian,
         rhel,
         pgdg,
         pgdg,
     ]
-    with pytest.raises(NoPrograms, match="data of PostgreSQL 18, but this node does not have this version"):
-        find_programs(DEFAULTS, "18", tmp_path)
-    with pytest.raises(NoPrograms, match="data of PostgreSQL 19, but this type needs PostgreSQL 15 to 18"):
-        find_programs(DEFAULTS, "19", tmp_path)
+    with pytest.raises(NoBinaries, match="data of PostgreSQL 18, but this node does not have this version"):
+        find_bindir(DEFAULTS, "18", tmp_path)
+    with pytest.raises(NoBinaries, match="data of PostgreSQL 19, but this type needs PostgreSQL 15 to 18"):
+        find_bindir(DEFAULTS, "19", tmp_path)
 
 
 def test_named_directory_of_postgresql_is_the_only_one_that_is_used(tmp_path: Path) -> None:
     install(tmp_path / "usr/bin", "15")
     settings = replace(DEFAULTS, program_folder=str(own := tmp_path / "opt/bin"))
-    with pytest.raises(NoPrograms, match="opt/bin has none of PostgreSQL 15 to 18"):
-        find_programs(settings, "", tmp_path)
+    with pytest.raises(NoBinaries, match="opt/bin has none of PostgreSQL 15 to 18"):
+        find_bindir(settings, "", tmp_path)
     install(own, "18")
-    assert find_programs(settings, "", tmp_path) == own
-    with pytest.raises(NoPrograms, match="opt/bin does not have this version"):
-        find_programs(settings, "15", tmp_path)
+    assert find_bindir(settings, "", tmp_path) == own
+    with pytest.raises(NoBinaries, match="opt/bin does not have this version"):
+        find_bindir(settings, "15", tmp_path)
 
 
 @pytest.mark.parametrize(
@@ -58,7 +58,7 @@ def test_named_directory_of_postgresql_is_the_only_one_that_is_used(tmp_path: Pa
     ],
 )
 def test_missing_package_has_the_name_of_the_distribution(system: dict[str, str], step: str) -> None:
-    assert install_step("bind9-dnsutils", "lvm2", system=system) == step
+    assert install_hint("bind9-dnsutils", "lvm2", system=system) == step
 
 
 def test_no_code_names_a_package_a_library_or_a_directory_of_one_release_of_debian() -> None:

@@ -30,7 +30,7 @@ from quorate.node.config.retired_state import archive_state
 from quorate.resources.postgresql import folders
 from quorate.resources.redis import access
 from quorate.resources.redis.resource import Redis
-from quorate.resources.redis.state import RedisState, lost_state
+from quorate.resources.redis.state import RedisState, infer_lost_state
 from quorate.resources.server_processes import REDIS_IDENTITY
 from quorate.sdk.memory import MemoryContext
 from quorate.sdk.replicated_type import ReplicaPosition
@@ -116,7 +116,7 @@ async def test_primary_that_stops_normally_leaves_everything_to_its_replicas(
     await first.seal()
     await second.seal()
     assert await order_of(second) >= await order_of(first)
-    files = Path(first._server.files.password).parent
+    files = Path(first._server.files.password_file).parent
     assert files.exists()
     await first.terminate()
     assert not files.exists(), "a host can end without closing its resources"
@@ -230,8 +230,8 @@ async def test_replicas_fail_over_after_their_state_was_removed_or_replaced(
     command = {
         "flush": ("FUNCTION", "FLUSH"),
         "other library": ("FUNCTION", "LOAD", "REPLACE", other),
-        "other data": RedisState(data="f" * 32, generation=9).library(),
-        "older mark": RedisState(data=known.data).library(),
+        "other data": RedisState(data="f" * 32, generation=9).store_command(),
+        "older mark": RedisState(data=known.data).store_command(),
     }[damage]
     await order_of(third)
     assert await administer(first, *command) in {"OK", "quorate"}
@@ -260,12 +260,12 @@ async def test_replicas_fail_over_after_their_state_was_removed_or_replaced(
 
 
 def test_server_that_may_have_lost_its_data_with_its_state_reports_no_position() -> None:
-    known = RedisState(data="a" * 32, generation=3, mark=7, stream="s")
+    known = RedisState(data="a" * 32, generation=3, mark=7, replid="s")
     empty = "role:slave\nmaster_replid:s\nmaster_repl_offset:5\nrdb_changes_since_last_save:0\naof_enabled:1\n"
-    assert lost_state(empty, known, "") is not None
-    assert lost_state(empty.replace("aof_enabled:1", "aof_enabled:0"), known, "") is None, "a copy has failed"
-    assert lost_state(empty + "db0:keys=1", None, known.data) is not None
-    assert lost_state(empty, None, known.data) is None, "it has restarted without its files"
+    assert infer_lost_state(empty, known, "") is not None
+    assert infer_lost_state(empty.replace("aof_enabled:1", "aof_enabled:0"), known, "") is None, "a copy has failed"
+    assert infer_lost_state(empty + "db0:keys=1", None, known.data) is not None
+    assert infer_lost_state(empty, None, known.data) is None, "it has restarted without its files"
 
 
 @pytest.mark.needs("redis")
@@ -325,7 +325,7 @@ async def test_replica_that_cannot_reach_its_primary_is_stalled(
     await second.position()
     assert not second.details().stall
     await first.terminate()
-    monkeypatch.setattr("quorate.resources.redis.resource.CONNECT_S", 0.3)
+    monkeypatch.setattr("quorate.resources.redis.resource.CONNECT_STALL_S", 0.3)
     async with asyncio.timeout(TIMEOUT_S):
         while "cannot reach the primary on n1 (127.0.0.1, port" not in second.details().stall:
             await second.position()

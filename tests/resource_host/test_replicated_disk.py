@@ -16,7 +16,13 @@ from simulator.replicated_disk.node import REPLICAS, disk_on
 from quorate.files import drbd
 from quorate.model.resources.properties import PropertyValue
 from quorate.resources.replicated_disk import kernel_device
-from quorate.resources.replicated_disk.content import Ancestry, Content, Metadata, choose_resync, metadata_in
+from quorate.resources.replicated_disk.content import (
+    DiskContent,
+    GenerationIds,
+    Metadata,
+    choose_resync,
+    parse_metadata,
+)
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.node_checks import content_checks
 from quorate.resources.replicated_disk.resource import ReplicatedDisk
@@ -34,15 +40,15 @@ STATES = """version: 8.4.11 (api:1/proto:86-101)
 11: cs:Connected ro:Secondary/Primary ds:UpToDate/UpToDate C r-----
     ns:0 nr:0 dw:4 dr:0 al:9 bm:0 lo:0 pe:0 ua:0 ap:0 ep:1 wo:f oos:0
 """
-OURS, USABLE = 7, Content(size_bytes=SIZE_BYTES).usable_bytes
-SOURCE = Metadata(ancestry=Ancestry(current=30, base=20, former=(10, 0)), size_bytes=USABLE, identity=OURS)
+OURS, USABLE = 7, DiskContent(size_bytes=SIZE_BYTES).usable_bytes
+SOURCE = Metadata(ancestry=GenerationIds(current=30, base=20, former=(10, 0)), size_bytes=USABLE, identity=OURS)
 
 
-def with_data(current: int, base: int = 0, *, identity: int = OURS, previous: tuple[int, ...] = ()) -> Content:
+def with_data(current: int, base: int = 0, *, identity: int = OURS, previous: tuple[int, ...] = ()) -> DiskContent:
     metadata = Metadata(
-        ancestry=Ancestry(current=current, base=base, former=previous), identity=identity, is_whole=True
+        ancestry=GenerationIds(current=current, base=base, former=previous), identity=identity, is_up_to_date=True
     )
-    return Content(size_bytes=SIZE_BYTES, metadata=metadata, signatures=("ext4",))
+    return DiskContent(size_bytes=SIZE_BYTES, metadata=metadata, signatures=("ext4",))
 
 
 def pair(first: Disk, second: Disk, **properties: PropertyValue) -> tuple[ReplicatedDisk, ReplicatedDisk]:
@@ -84,15 +90,17 @@ def test_drbd_9_is_refused_with_the_reason() -> None:
 
 def test_metadata_are_read_without_the_bit_of_the_primary() -> None:
     block = struct.pack(">7Q2I", 8, 31, 20, 11, 0, OURS, 0, 0x11, 0x8374026C).ljust(4096)
-    assert metadata_in(block) == Metadata(ancestry=SOURCE.ancestry, size_bytes=4096, identity=OURS, is_whole=True)
-    assert metadata_in(bytes(4096)) is None
-    assert Content(size_bytes=16 << 20).usable_bytes == 16344 << 10  # as DRBD says for such a disk
+    assert parse_metadata(block) == Metadata(
+        ancestry=SOURCE.ancestry, size_bytes=4096, identity=OURS, is_up_to_date=True
+    )
+    assert parse_metadata(bytes(4096)) is None
+    assert DiskContent(size_bytes=16 << 20).usable_bytes == 16344 << 10  # as DRBD says for such a disk
 
 
 @pytest.mark.parametrize(
     ("content", "has_failed", "way"),
     [
-        (Content(size_bytes=SIZE_BYTES), False, "everything"),
+        (DiskContent(size_bytes=SIZE_BYTES), False, "everything"),
         (with_data(20), False, "changes"),
         (with_data(99, 20), False, "changes"),
         (with_data(20), True, "everything"),
@@ -102,7 +110,7 @@ def test_metadata_are_read_without_the_bit_of_the_primary() -> None:
     ids=["empty", "behind", "former primary", "after an error", "distant relative", "interrupted preparation"],
 )
 def test_only_the_changes_are_copied_if_the_notes_of_drbd_are_complete(
-    content: Content, has_failed: bool, way: str
+    content: DiskContent, has_failed: bool, way: str
 ) -> None:
     assert choose_resync(content, "/dev/a", SOURCE, has_failed=has_failed, takes_over=False) == way
 
@@ -110,15 +118,17 @@ def test_only_the_changes_are_copied_if_the_notes_of_drbd_are_complete(
 @pytest.mark.parametrize(
     ("content", "takes_over", "reason"),
     [
-        (Content(size_bytes=SIZE_BYTES - 4096), False, "Enlarge it by 4096 bytes"),
-        (Content(size_bytes=SIZE_BYTES, signatures=("xfs",)), True, "it contains xfs"),
+        (DiskContent(size_bytes=SIZE_BYTES - 4096), False, "Enlarge it by 4096 bytes"),
+        (DiskContent(size_bytes=SIZE_BYTES, signatures=("xfs",)), True, "it contains xfs"),
         (with_data(20, identity=8), False, "it has data of DRBD"),
-        (Content(size_bytes=SIZE_BYTES, metadata=SOURCE), False, "is the disk of the primary itself"),
+        (DiskContent(size_bytes=SIZE_BYTES, metadata=SOURCE), False, "is the disk of the primary itself"),
         (with_data(4, identity=0), False, "it has data of DRBD"),
         (with_data(99, 20, identity=0), True, "it has changes that the primary lacks"),
     ],
 )
-def test_disk_with_other_data_or_too_little_room_gets_no_copy(content: Content, takes_over: bool, reason: str) -> None:
+def test_disk_with_other_data_or_too_little_room_gets_no_copy(
+    content: DiskContent, takes_over: bool, reason: str
+) -> None:
     with pytest.raises(CannotComeOnlineHere, match=reason):
         choose_resync(content, "/dev/a", SOURCE, has_failed=False, takes_over=takes_over)
 
@@ -126,15 +136,15 @@ def test_disk_with_other_data_or_too_little_room_gets_no_copy(content: Content, 
 @pytest.mark.parametrize(
     ("content", "source", "reasons"),
     [
-        (Content(size_bytes=SIZE_BYTES), None, ["", ""]),
-        (Content(size_bytes=4096), None, ["it is smaller than 4 MiB"]),
+        (DiskContent(size_bytes=SIZE_BYTES), None, ["", ""]),
+        (DiskContent(size_bytes=4096), None, ["it is smaller than 4 MiB"]),
         (with_data(20), None, ["it has data of DRBD", ""]),
         (with_data(20), "NODE1", [""]),
         (with_data(20), "node2", [""]),
-        (Content(size_bytes=SIZE_BYTES), "node1", ["take_over_from names this node"]),
+        (DiskContent(size_bytes=SIZE_BYTES), "node1", ["take_over_from names this node"]),
     ],
 )
-def test_node_checks_its_disk(content: Content, source: str | None, reasons: list[str]) -> None:
+def test_node_checks_its_disk(content: DiskContent, source: str | None, reasons: list[str]) -> None:
     checks = content_checks(content, Settings("/dev/a", 0, 0, "none", source, 100, 0), "node1")
     assert [check.reason[: len(reason) or None] for check, reason in zip(checks, reasons, strict=True)] == reasons
 
@@ -171,7 +181,7 @@ async def test_data_of_an_earlier_first_start_of_the_same_resource_are_never_rep
     await start_alone(earlier)
     first, second = pair(stale, newest)
     await start_alone(first)
-    await second.device.write_note("failed")
+    await second.device.write_state("failed")
     before = copy.deepcopy(newest)
 
     for step in (second.create, lambda: second.rebuild(REPLICAS[1])):
@@ -221,18 +231,18 @@ def test_handler_lets_a_primary_go_on_only_with_the_mark_and_notes_a_failed_disk
 
     (tmp_path / "handler").symlink_to(Path(kernel_device.__file__).with_name("handler"))
     (marks := tmp_path / drbd.marker_directory(3).name).mkdir()
-    (marks / kernel_device.NOTE).write_text("a position")
+    (marks / kernel_device.STATE_LINK).write_text("a position")
     assert handle("fence-peer", drbd.resource_name(3)) == 1
     assert handle("before-resync-source", marks.name) == 0
 
     (marks / drbd.ALONE).touch()
     assert handle("fence-peer", drbd.resource_name(3)) == 7
     handle("local-io-error", marks.name)
-    assert (marks / kernel_device.NOTE).read_text() == "a position", "it has the only copy"
+    assert (marks / kernel_device.STATE_LINK).read_text() == "a position", "it has the only copy"
 
     (marks / drbd.ALONE).unlink()
     handle("local-io-error", marks.name)
-    assert ((marks / kernel_device.NOTE).read_text(), (marks / kernel_device.FAILED).exists()) == ("", True)
+    assert ((marks / kernel_device.STATE_LINK).read_text(), (marks / kernel_device.FAILED).exists()) == ("", True)
 
 
 async def test_primary_gives_up_a_disk_that_hangs_only_if_the_standby_has_every_write() -> None:

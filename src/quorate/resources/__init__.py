@@ -34,7 +34,7 @@ BUILT_IN: Final = {
 }
 """The import path of each built-in type's class, by type name."""
 
-_REFERENCE_NAMES: Final = {
+_WSFC_NAMES: Final = {
     "cloud address": "cloud_address",
     "container": "container",
     "file system": "file_system",
@@ -61,7 +61,7 @@ FAMILIES: Final = {
 }
 """The import path of a type factory, by type name prefix. A factory raises ValueError."""
 
-OWN_TYPES: Final = "quorate.resources.loading.own_types:load_type"
+CUSTOM_TYPE_LOADER: Final = "quorate.resources.loading.own_types:load_type"
 """The import path of the function that loads custom types. It raises ValueError."""
 
 
@@ -71,7 +71,7 @@ class UnknownType(Exception):
 
 def built_in_name(type_name: str) -> str:
     """Return the name of a built-in type, also for its WSFC name (`IP Address`). Return "" for any other type."""
-    name = _REFERENCE_NAMES.get(type_name.casefold(), type_name)
+    name = _WSFC_NAMES.get(type_name.casefold(), type_name)
     return name if name in BUILT_IN else ""
 
 
@@ -81,10 +81,10 @@ def find_type(type_name: str) -> type[ResourceType]:
     This also imports the code of custom types, so only resource hosts and the CLI may call it for them (`own_types`).
     """
     if name := built_in_name(type_name):
-        built_in: type[ResourceType] = _object_at(BUILT_IN[name])
+        built_in: type[ResourceType] = _import_object(BUILT_IN[name])
         return built_in
     try:
-        found: type[ResourceType] = _object_at(_family(type_name) or OWN_TYPES)(type_name)
+        found: type[ResourceType] = _import_object(_family(type_name) or CUSTOM_TYPE_LOADER)(type_name)
     except ValueError as problem:
         raise UnknownType(str(problem)) from problem
     return found
@@ -110,7 +110,7 @@ def is_agent(type_name: str) -> bool:
     return type_name.startswith(("ocf:", AGENT_TYPES))
 
 
-def is_read_by_program(type_name: str) -> bool:
+def needs_subprocess(type_name: str) -> bool:
     """Return True if `find_manifest` may have to run a subprocess for this type."""
     return is_agent(type_name) or not (built_in_name(type_name) or _family(type_name))
 
@@ -120,6 +120,6 @@ def _family(type_name: str) -> str:
     return next((path for beginning, path in FAMILIES.items() if type_name.startswith(beginning)), "")
 
 
-def _object_at(path: str) -> Any:  # noqa: ANN401 - a class or a function
+def _import_object(path: str) -> Any:  # noqa: ANN401 - a class or a function
     module_name, _, name = path.partition(":")
     return getattr(importlib.import_module(module_name), name)

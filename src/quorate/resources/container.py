@@ -20,7 +20,7 @@ from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.packages import install_step
+from quorate.resources.packages import install_hint
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.server_processes import container_name
 from quorate.resources.shared_properties import ENVIRONMENT, SECRET_ENVIRONMENT, limit_properties, number_property
@@ -32,7 +32,7 @@ from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnline
 CALL_TIMEOUT_MS: Final = 60_000
 IMAGE_TIMEOUT_MS: Final = 600_000
 """The timeout for loading or pulling an image."""
-OWN_OPTIONS: Final = frozenset(
+RESERVED_OPTIONS: Final = frozenset(
     ("--name", "--restart", "--replace", "--rm", "--detach", "-d", "--pull", "--cgroups", "--log-driver", "--pod")
 )
 """Options of `podman run` that this type sets itself, or that would restart the container or run it elsewhere."""
@@ -145,7 +145,7 @@ class Container(SandboxedService):
         if self._sandbox is None:
             try:
                 await self._open_sandbox()
-                await self._provide_image(self.read_settings(Settings))
+                await self._ensure_image(self.read_settings(Settings))
             finally:
                 await self.terminate()
 
@@ -154,20 +154,20 @@ class Container(SandboxedService):
         """Start the container. Return when its command runs."""
         await self.terminate()
         settings = self.read_settings(Settings)
-        if own := [word for word in shlex.split(settings.options) if word.partition("=")[0] in OWN_OPTIONS]:
+        if own := [word for word in shlex.split(settings.options) if word.partition("=")[0] in RESERVED_OPTIONS]:
             raise CannotComeOnlineAnywhere(f"the cluster decides about {', '.join(own)}; leave that out of options")
         await self._open_sandbox()
         try:
-            await self._provide_image(settings)
+            await self._ensure_image(settings)
             await self._run(settings)
         except CannotStart as problem:
-            raise CannotComeOnlineHere(f"{problem}. Install it: {install_step('podman', 'crun')}") from problem
+            raise CannotComeOnlineHere(f"{problem}. Install it: {install_hint('podman', 'crun')}") from problem
         except CannotLimit as problem:
             raise CannotComeOnlineHere(str(problem)) from problem
         self._left_processes = True
         await self.is_alive()  # the command may have exited immediately
 
-    async def _provide_image(self, settings: Settings) -> None:
+    async def _ensure_image(self, settings: Settings) -> None:
         """Load or pull the image if this node does not have it. Raise CannotComeOnlineHere."""
         has_image = ("image", "exists", settings.image)
         if (await self._podman(*has_image)).exit_code == 0:
@@ -187,7 +187,7 @@ class Container(SandboxedService):
         argv = (
             *("podman", "run", "--detach", "--replace", "--name", self._name, "--pull", "never"),
             # With these, the container inherits the resource's limits and writes to the cluster log.
-            *("--cgroups", "disabled", "--log-driver", "passthrough", *_own_limits()),
+            *("--cgroups", "disabled", "--log-driver", "passthrough", *_ulimit_options()),
             *("--network", settings.network, "--env", "QUORATE_*"),
             *(word for variable in (*settings.environment, *secrets) for word in ("--env", variable)),
             *(word for volume in settings.volumes for word in ("--volume", volume)),
@@ -253,7 +253,7 @@ class Container(SandboxedService):
         return await self._sandbox.call(program, limit_ms=timeout_ms)
 
 
-def _own_limits() -> Iterator[str]:
+def _ulimit_options() -> Iterator[str]:
     """Return `--ulimit` options that give the container the rlimits of this process.
 
     By default Podman raises these limits, which not every machine permits.

@@ -26,17 +26,19 @@ async def require_no_server(key: ServerKey) -> None:
     except DiskNotResponding as problem:
         raise CannotComeOnlineHere(str(problem)) from problem
     if found is not None:
-        raise MissingForNow(f"{found.what} still runs in {key.place}; stop it, and disable its unit if it has one")
+        raise MissingForNow(
+            f"{found.description} still runs in {key.place}; stop it, and disable its unit if it has one"
+        )
 
 
-def nothing_to_take_over(directory: str) -> CannotComeOnlineHere:
+def no_data_error(directory: str) -> CannotComeOnlineHere:
     """Return the error for a resource with `take_over` if no node has data."""
     return CannotComeOnlineHere(
         f"take_over is true, but no node has a database in {directory}; mount its disk, or correct data_folder"
     )
 
 
-def another_database(directory: str) -> CannotComeOnlineHere:
+def foreign_database_error(directory: str) -> CannotComeOnlineHere:
     """Return the error for a replica whose rebuild would overwrite a different database."""
     return CannotComeOnlineHere(
         f"{directory} has another database than the primary, and this may be its only copy; check which of the two you "

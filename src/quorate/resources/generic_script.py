@@ -30,7 +30,7 @@ _NOT_INSTALLED: Final = 5
 _NOT_CONFIGURED: Final = 6
 
 
-def _limit(action: str, default_ms: int) -> PropertyDefinition:
+def _timeout_property(action: str, default_ms: int) -> PropertyDefinition:
     return ms_property(
         f"{action}_limit_ms",
         f"longest time for a call with `{action}`; after it, the script is killed, and the call has failed",
@@ -66,9 +66,9 @@ MANIFEST: Final = Manifest(
             words="user that runs the script",
         ),
         ENVIRONMENT,
-        _limit("start", 60_000),
-        _limit("stop", 60_000),
-        _limit("status", 10_000),
+        _timeout_property("start", 60_000),
+        _timeout_property("stop", 60_000),
+        _timeout_property("status", 10_000),
     ),
 )
 

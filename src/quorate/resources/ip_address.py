@@ -36,7 +36,7 @@ from quorate.sdk.resource_type import (
     UnknownVerb,
 )
 
-LONGEST_CHECK_MS: Final = 300
+MAX_CHECK_PROBE_MS: Final = 300
 """The maximum duration of the duplicate address probe in `check_node`."""
 ONLY_ARP: Final = ("way", ("arp",))
 
@@ -133,7 +133,7 @@ class Settings(msgspec.Struct, frozen=True):
     probe_fresh_ms: int
 
     @property
-    def probes(self) -> bool:
+    def probe_enabled(self) -> bool:
         """Return True if the address is probed for duplicates. Some clouds would respond for every address."""
         return self.way == "arp" and self.probe_limit_ms > 0
 
@@ -168,10 +168,10 @@ class IpAddress(ResourceType):
             reason = "" if isinstance(problem, MissingForNow) else str(problem)
             return (NodeCheck(code="interface_exists", words=words, passed=False, reason=reason, property="address"),)
         found = NodeCheck(code="interface_exists", words=words, passed=True, property="address")
-        if not settings.probes:
+        if not settings.probe_enabled:
             return (found,)
         try:
-            owner = await self.context.addresses.probe(address, min(settings.probe_limit_ms, LONGEST_CHECK_MS))
+            owner = await self.context.addresses.probe(address, min(settings.probe_limit_ms, MAX_CHECK_PROBE_MS))
         except FacilityError:
             return (found,)
         owner = self.context.node if self.context.addresses.present(address) else owner
@@ -190,7 +190,7 @@ class IpAddress(ResourceType):
         """Start the duplicate address probe in the background."""
         settings = self.read_settings(Settings)
         begun = self._early_probe is not None and not self._early_probe.done()
-        if self._address is None and not begun and settings.probes:
+        if self._address is None and not begun and settings.probe_enabled:
             probe = self._probe(self._find_interface(settings), settings.probe_limit_ms)
             self._early_probe = start_task(probe, "early probe", raises=FacilityError)
 
@@ -226,7 +226,7 @@ class IpAddress(ResourceType):
                 "again",
                 level="warning",
             )
-        await self.context.addresses.add(address, self._lost, settings.interface_wait_ms)
+        await self.context.addresses.add(address, self._on_loss, settings.interface_wait_ms)
         if settings.way == "arp":
             self.context.addresses.announce(address)
         if self._unverified:
@@ -306,7 +306,7 @@ class IpAddress(ResourceType):
 
     async def _owner(self, address: ServiceAddress, settings: Settings) -> str | None:
         """Return the MAC address of another machine that has the address now, or None if none is known."""
-        if not settings.probes:
+        if not settings.probe_enabled:
             self._unverified = False
             return None
         early, self._early_probe = self._early_probe, None
@@ -335,5 +335,5 @@ class IpAddress(ResourceType):
         if owner is not None and self._address == address:
             self.context.report_failure("general", f"{address.address} is also in use on this network by {owner}")
 
-    def _lost(self, why: str) -> None:
+    def _on_loss(self, why: str) -> None:
         self.context.report_failure("network_loss", f"{self.read_settings(Settings).address}: {why}")

@@ -34,7 +34,7 @@ MACROS: Final = {
     "@annually": "0 0 1 1 *",
 }
 """The crontab macros that replace the five fields. `@reboot` is omitted because it names no time."""
-_RIGHT_FORM: Final = "Give minute, hour, day of the month, month and day of the week, such as '30 2 * * *', or @daily"
+_SYNTAX_HINT: Final = "Give minute, hour, day of the month, month and day of the week, such as '30 2 * * *', or @daily"
 
 
 class NextRun(LocalValue):
@@ -50,11 +50,11 @@ class NextRun(LocalValue):
 def schedule_problem(schedule: str, time_zone: str) -> str:
     """Return why a schedule or time zone is invalid, or "" if both are valid."""
     try:
-        next(_times(_fields(schedule), read_zone(time_zone), 0.0))
+        next(_times(_expand_macro(schedule), read_zone(time_zone), 0.0))
     except CronSimError as problem:
-        return f"{schedule!r} is not a schedule: {str(problem).lower()}. {_RIGHT_FORM}"
+        return f"{schedule!r} is not a schedule: {str(problem).lower()}. {_SYNTAX_HINT}"
     except StopIteration:
-        return f"the schedule {schedule!r} never comes. {_RIGHT_FORM}"
+        return f"the schedule {schedule!r} never comes. {_SYNTAX_HINT}"
     except (zoneinfo.ZoneInfoNotFoundError, ValueError, OSError):
         return f"this node does not know the time zone {time_zone!r}. Give a name such as Europe/Berlin or UTC"
     return ""
@@ -71,7 +71,7 @@ def read_zone(name: str) -> tzinfo:
         return UTC
 
 
-def closed_until_s(history: JobRuns) -> float:
+def history_cutoff_s(history: JobRuns) -> float:
     """Return the wall-clock time up to which no run may start, because the run history no longer covers it."""
     return max(history.since_s, min(run.due_s for run in history.runs) if len(history.runs) >= MAX_RUNS else 0.0)
 
@@ -89,19 +89,19 @@ def next_run(
         attempts = sum(1 for run in history.runs if run.due_s == last.due_s)
         if attempts < MAX_ATTEMPTS:
             return NextRun(last.due_s, now_s, "repeated", last.local_time)
-    schedule = _fields(schedule)
-    closed_s, has_fixed_hours = closed_until_s(history), not schedule.split()[-4].startswith("*")
+    schedule = _expand_macro(schedule)
+    cutoff_s, has_fixed_hours = history_cutoff_s(history), not schedule.split()[-4].startswith("*")
 
     def run_at(due_s: float) -> NextRun | None:
         """Return the run for a scheduled time, or None if it must not start."""
         local = f"{datetime.fromtimestamp(due_s, zone):%Y-%m-%d %H:%M:%S}" if has_fixed_hours else ""
         has_begun = any(run.due_s == due_s or (local and run.local_time == local) for run in history.runs)
-        if has_begun or due_s <= closed_s or now_s - due_s > max(max_late_s, LATE_AFTER_S):
+        if has_begun or due_s <= cutoff_s or now_s - due_s > max(max_late_s, LATE_AFTER_S):
             return None
         return NextRun(due_s, max(due_s, now_s), "scheduled" if now_s - due_s <= LATE_AFTER_S else "late", local)
 
     missed_s, following = next(_times(schedule, zone, math.floor(now_s) + 0.5, reverse=True), 0.0), None
-    for due_s in _times(schedule, zone, max(now_s, closed_s)):
+    for due_s in _times(schedule, zone, max(now_s, cutoff_s)):
         if due_s <= now_s:  # in the repeated hour at the end of DST, a later local time may have passed
             missed_s = max(missed_s, due_s)
         elif (following := run_at(due_s)) is not None:
@@ -111,10 +111,10 @@ def next_run(
 
 def last_time_s(schedule: str, now_s: float) -> float:
     """Return the most recent scheduled time up to now, in this node's time zone."""
-    return next(_times(_fields(schedule), read_zone(""), math.floor(now_s) + 0.5, reverse=True), 0.0)
+    return next(_times(_expand_macro(schedule), read_zone(""), math.floor(now_s) + 0.5, reverse=True), 0.0)
 
 
-def _fields(schedule: str) -> str:
+def _expand_macro(schedule: str) -> str:
     return MACROS.get(schedule.strip(), schedule)
 
 

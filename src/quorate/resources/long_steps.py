@@ -22,7 +22,7 @@ def report_waiting(context: Context, detail: str) -> None:
     context.report_progress(detail, next(_STEPS))
 
 
-async def within(timeout_s: float, step: Coroutine[Any, Any, T]) -> T:
+async def with_timeout(timeout_s: float, step: Coroutine[Any, Any, T]) -> T:
     """Await `step` and return its result. On timeout, cancel it and raise TimeoutError."""
     async with asyncio.timeout(timeout_s):
         return await step

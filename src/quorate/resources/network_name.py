@@ -22,17 +22,17 @@ import msgspec
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.packages import install_step
+from quorate.resources.packages import install_hint
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError, Program, Sandbox
 from quorate.sdk.resource_type import ResourceProblem, ResourceType
 
-FIRST_PAUSE_S: Final = 1.0
+MIN_BACKOFF_S: Final = 1.0
 """The initial delay before a failed update is retried. It doubles after each failure."""
-LONGEST_PAUSE_S: Final = 300.0
-REPEAT_S: Final = 600.0
+MAX_BACKOFF_S: Final = 300.0
+REFRESH_INTERVAL_S: Final = 600.0
 """The interval at which a successful update is repeated, in case the record was changed externally."""
 UPDATE_TIMEOUT_S: Final = 15
 """Seconds that `nsupdate` waits for the DNS server."""
@@ -170,7 +170,7 @@ class NetworkName(ResourceType):
     @override
     async def online(self) -> None:
         """Start updating the record in the background."""
-        await self._publish(self._wanted())
+        await self._publish(self._desired_settings())
 
     @override
     async def offline(self) -> None:
@@ -197,11 +197,11 @@ class NetworkName(ResourceType):
 
         If the properties have changed, or another of the addresses is online, start publishing the change.
         """
-        if self._updates is not None and (wanted := self._wanted()) != self._published:
+        if self._updates is not None and (wanted := self._desired_settings()) != self._published:
             await self._publish(wanted)
         return self._updates is not None
 
-    def _wanted(self) -> Settings:
+    def _desired_settings(self) -> Settings:
         """Return the settings, with `address` set to the one that the name should resolve to on this node."""
         settings = self.read_settings(Settings)
         every = [settings.address, *settings.other_addresses]
@@ -237,16 +237,16 @@ class NetworkName(ResourceType):
             f"update delete {settings.name} AAAA",
             f"update add {settings.name} {settings.ttl_s} {_record_of(settings.address)}",
         )
-        pause_s = FIRST_PAUSE_S
+        pause_s = MIN_BACKOFF_S
         while True:
             if problem := await self._send(settings, *replacement):
                 self.context.report_failure("embedded", f"the DNS record {settings.name} was not updated: {problem}")
                 await asyncio.sleep(pause_s)
-                pause_s = min(2 * pause_s, LONGEST_PAUSE_S)
+                pause_s = min(2 * pause_s, MAX_BACKOFF_S)
             else:
                 self.context.clear_failure()
-                await asyncio.sleep(REPEAT_S)
-                pause_s = FIRST_PAUSE_S
+                await asyncio.sleep(REFRESH_INTERVAL_S)
+                pause_s = MIN_BACKOFF_S
 
     async def _send(self, settings: Settings, *changes: str) -> str:
         """Send one update to the DNS server. Return why it failed, or "" if the server accepted it."""
@@ -269,7 +269,7 @@ class NetworkName(ResourceType):
         if result.exit_code == 0:
             return ""
         if result.exit_code == PROGRAM_MISSING:
-            return f"the program nsupdate is missing on this node: {install_step('bind9-dnsutils')}"
+            return f"the program nsupdate is missing on this node: {install_hint('bind9-dnsutils')}"
         lines = [line.strip("; ") for line in result.output.splitlines()]
         return f"{settings.server} port {settings.port}: {'; '.join(filter(None, lines)) or f'nsupdate {result.words}'}"
 

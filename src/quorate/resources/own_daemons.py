@@ -20,39 +20,39 @@ from quorate.sdk.facilities import Sandbox
 from quorate.sdk.resource_type import ResourceFailed
 
 TOOLS: Final = ("busybox", "cat", "ip", "logger", "runuser", "sleep", "su", "sudo", "tail", "tee")
-LOOKS: Final = 3
+INITIAL_SCANS: Final = 3
 """The number of initial checks that record the daemons. A wrapper can exec the real program after the start returns."""
 OVERLAP_S: Final = 5.0
 """How long before the previous daemon's exit its replacement can have started."""
 
 
-class OwnDaemons:
+class DaemonTracker:
     """Tracks the users, executables and command lines of the daemons in one sandbox."""
 
     def __init__(self) -> None:
         self.outside = ""
         """A description of the daemon that replaced them outside the sandbox, or ""."""
         self._known = set[tuple[tuple[int, str], tuple[str, ...]]]()
-        self._looks = 0
+        self._scans = 0
         self._exited_s: float | None = None
 
-    def note_exit(self) -> None:
+    def record_exit(self) -> None:
         """Record that the sandbox has become empty."""
         if self._known and self._exited_s is None:
             self._exited_s = boot_time_s()
 
     async def check(self, sandbox: Sandbox) -> None:
         """Raise ResourceFailed if the daemon runs outside the sandbox. Call this after a successful status check."""
-        if self._exited_s is not None or (sandbox.running and self._looks < LOOKS):
-            await in_thread(self._look, sandbox)
+        if self._exited_s is not None or (sandbox.running and self._scans < INITIAL_SCANS):
+            await in_thread(self._scan, sandbox)
         if self.outside:
             raise ResourceFailed(f"somebody has restarted it outside the cluster, as {self.outside}")
 
-    def _look(self, sandbox: Sandbox) -> None:
+    def _scan(self, sandbox: Sandbox) -> None:
         exited_s, self._exited_s = self._exited_s, None
         inside = (read_process(pid) for pid in process_ids() if sandbox.contains(pid))
         own = {(kind, _command(one)) for one in inside if one is not None and (kind := _kind(one)) is not None}
-        self._known, self._looks = self._known | own, self._looks + 1
+        self._known, self._scans = self._known | own, self._scans + 1
         if exited_s is None:
             return
         since = (exited_s - OVERLAP_S) * os.sysconf("SC_CLK_TCK")

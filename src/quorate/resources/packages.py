@@ -6,7 +6,7 @@ import platform
 from collections.abc import Mapping
 from typing import Final
 
-ON_RHEL: Final = {
+RHEL_NAMES: Final = {
     "awscli": "awscli2",
     "hcloud-cli": "hcloud",
     "bind9-dnsutils": "bind-utils",
@@ -16,7 +16,7 @@ ON_RHEL: Final = {
 """The packages that have another name on RHEL and Fedora than on Debian and Ubuntu."""
 
 
-def install_step(*packages: str, system: Mapping[str, str] | None = None) -> str:
+def install_hint(*packages: str, system: Mapping[str, str] | None = None) -> str:
     """Return the command that installs packages, given their Debian names. `system` overrides os-release(5)."""
     try:
         system = platform.freedesktop_os_release() if system is None else system
@@ -26,5 +26,5 @@ def install_step(*packages: str, system: Mapping[str, str] | None = None) -> str
     if "debian" in family:
         return f"apt install {' '.join(packages)}"
     if "fedora" in family or "rhel" in family:
-        return f"dnf install {' '.join(ON_RHEL.get(name, name) for name in packages)}"
+        return f"dnf install {' '.join(RHEL_NAMES.get(name, name) for name in packages)}"
     return f"install what Debian calls {' and '.join(packages)}"

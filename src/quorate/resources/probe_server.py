@@ -74,9 +74,9 @@ def main() -> None:
         os.setgid(NOBODY)
         os.setuid(NOBODY)
     if os.fork() == 0:
-        nothing = os.open(os.devnull, os.O_RDWR)
+        devnull = os.open(os.devnull, os.O_RDWR)
         for stream in range(3):
-            os.dup2(nothing, stream)
+            os.dup2(devnull, stream)
         serve(listener)
 
 

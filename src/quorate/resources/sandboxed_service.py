@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from quorate.resources.own_daemons import OwnDaemons
+from quorate.resources.own_daemons import DaemonTracker
 from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CannotStart, Sandbox
 from quorate.sdk.resource_type import ResourceFailed, ResourceType
@@ -24,7 +24,7 @@ class SandboxedService(ResourceType):
     """True if `start` has left processes running. Some services consist only of kernel settings."""
 
     async def _open_sandbox(self) -> None:
-        self._daemons = OwnDaemons()
+        self._daemons = DaemonTracker()
         try:
             self._sandbox = await self.context.processes.open_sandbox(self._on_empty, sees_machine=self.sees_machine)
         except CannotStart as problem:
@@ -39,7 +39,7 @@ class SandboxedService(ResourceType):
             self._sandbox = None
 
     def _on_empty(self) -> None:
-        self._daemons.note_exit()
+        self._daemons.record_exit()
         if self._left_processes:
             self._left_processes = False
             self.context.suspect_failure("no process of the service is left")

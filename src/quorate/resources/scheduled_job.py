@@ -23,7 +23,7 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.job_schedule import NextRun, closed_until_s, next_run, read_zone, schedule_problem
+from quorate.resources.job_schedule import NextRun, history_cutoff_s, next_run, read_zone, schedule_problem
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
 from quorate.resources.shared_properties import ENVIRONMENT, ms_property, number_property
@@ -33,9 +33,9 @@ from quorate.sdk.facilities import FacilityError, Program, RunningProgram
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceType
 from quorate.sdk.stored_values import NotStored
 
-LONGEST_SLEEP_S: Final = 30.0
+MAX_SLEEP_S: Final = 30.0
 """The system clock can be stepped, so the job rechecks it at least this often."""
-BEHIND_S: Final = 300.0
+MAX_CLOCK_BEHIND_S: Final = 300.0
 """If the clock is this far behind the start of the run history, the job reports why it does not run."""
 RETRY_S: Final = 2.0
 """The delay before a request to the cluster database is retried."""
@@ -127,7 +127,7 @@ class ScheduledJob(ResourceType):
     """A resource that consists of the runs of one program."""
 
     manifest: ClassVar[Manifest] = MANIFEST
-    _plan: asyncio.Task[None] | None = None
+    _scheduler: asyncio.Task[None] | None = None
     _program: RunningProgram | None = None
     _stopping = False
 
@@ -145,28 +145,28 @@ class ScheduledJob(ResourceType):
         if problem := schedule_problem(settings.schedule, settings.time_zone):
             raise CannotComeOnlineAnywhere(problem)
         self._stopping = False
-        self._plan = start_task(self._follow_schedule(settings), "schedule")  # `is_alive` notices its exit
+        self._scheduler = start_task(self._run_scheduler(settings), "schedule")  # `is_alive` notices its exit
 
     @override
     async def offline(self) -> None:
         """Let the current run finish, within `finish_limit_ms`. Start no further runs."""
         self._stopping = True
         settings, program = self.read_settings(Settings), self._program
-        if program is not None and self._plan is not None:
-            current_run = asyncio.wait({self._plan}, timeout=settings.finish_limit_ms / 1000)
+        if program is not None and self._scheduler is not None:
+            current_run = asyncio.wait({self._scheduler}, timeout=settings.finish_limit_ms / 1000)
             await wait_with_progress(self.context, "the current run continues", current_run)
-            if not self._plan.done():
-                self._plan.cancel()  # so the run has no result, and counts as interrupted
+            if not self._scheduler.done():
+                self._scheduler.cancel()  # so the run has no result, and counts as interrupted
                 await wait_with_progress(self.context, "the program is stopping", program.stop(settings.stop_grace_ms))
         await self.terminate()
 
     @override
     async def terminate(self) -> None:
         """Kill the program of the current run, and start no further runs."""
-        if self._plan is not None:
-            self._plan.cancel()
-            await asyncio.wait({self._plan})
-            self._plan = None
+        if self._scheduler is not None:
+            self._scheduler.cancel()
+            await asyncio.wait({self._scheduler})
+            self._scheduler = None
         if self._program is not None:
             await self._program.kill()
             self._program = None
@@ -174,16 +174,16 @@ class ScheduledJob(ResourceType):
     @override
     async def is_alive(self) -> bool:
         """Return True while the scheduler task is running."""
-        return self._plan is not None and not self._plan.done()
+        return self._scheduler is not None and not self._scheduler.done()
 
-    async def _follow_schedule(self, settings: Settings) -> None:
+    async def _run_scheduler(self, settings: Settings) -> None:
         """Start each run at its time, until the resource stops."""
         history, was_behind = await self._read(settings), False
         while not self._stopping:
-            now_s, closed_s = _now_s(), closed_until_s(history)
-            is_behind = now_s < closed_s - BEHIND_S
+            now_s, cutoff_s = _now_s(), history_cutoff_s(history)
+            is_behind = now_s < cutoff_s - MAX_CLOCK_BEHIND_S
             if is_behind and not was_behind:
-                self.context.report_failure("embedded", _clock_behind_message(closed_s))
+                self.context.report_failure("embedded", _clock_behind_message(cutoff_s))
             elif was_behind and not is_behind:
                 self.context.clear_failure()
             was_behind = is_behind
@@ -195,9 +195,9 @@ class ScheduledJob(ResourceType):
                 repeats=settings.after_failure == "repeat",
                 max_late_s=settings.late_limit_s,
             )
-            wait_s = found.begin_s - now_s if found is not None else LONGEST_SLEEP_S
+            wait_s = found.begin_s - now_s if found is not None else MAX_SLEEP_S
             if found is None or wait_s > 0:
-                await asyncio.sleep(min(wait_s, LONGEST_SLEEP_S))
+                await asyncio.sleep(min(wait_s, MAX_SLEEP_S))
                 continue
             history = await self._run(settings, history, found)
 
@@ -264,9 +264,9 @@ class ScheduledJob(ResourceType):
         await asyncio.sleep(RETRY_S)
 
 
-def _clock_behind_message(closed_s: float) -> str:
+def _clock_behind_message(cutoff_s: float) -> str:
     return (
-        f"no run begins before {datetime.fromtimestamp(closed_s, UTC):%Y-%m-%d %H:%M} UTC, because a clock has shown "
+        f"no run begins before {datetime.fromtimestamp(cutoff_s, UTC):%Y-%m-%d %H:%M} UTC, because a clock has shown "
         "this time already. Check the clock of this node. If it is right, delete the resource and create it again"
     )
 

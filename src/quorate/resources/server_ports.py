@@ -22,8 +22,8 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 ALL_IPV4: Final = "0.0.0.0"  # noqa: S104 - nothing listens here
 ALL_IPV6: Final = "::"
-FIRST_PAUSE_S: Final = 0.005
-LONGEST_PAUSE_S: Final = 0.1
+MIN_POLL_INTERVAL_S: Final = 0.005
+MAX_POLL_INTERVAL_S: Final = 0.1
 _SHARES: Final = "shares port"
 
 
@@ -67,14 +67,14 @@ class ServerPorts:
 
     async def wait_until_listening(self, sandbox: Sandbox) -> None:
         """Wait until a starting server listens. Raise ResourceFailed if it exits, or shares a port."""
-        pause_s = FIRST_PAUSE_S
+        pause_s = MIN_POLL_INTERVAL_S
         while fault := await self.fault(sandbox):
             if not sandbox.running:
                 raise ResourceFailed("the server exited immediately; its messages are in the cluster log")
             if fault.startswith(_SHARES):
                 raise ResourceFailed(f"the server {fault}")
             await asyncio.sleep(pause_s)
-            pause_s = min(pause_s + FIRST_PAUSE_S, LONGEST_PAUSE_S)
+            pause_s = min(pause_s + MIN_POLL_INTERVAL_S, MAX_POLL_INTERVAL_S)
 
     def _addresses(self) -> dict[str, list[str]]:
         """Resolve each host to its addresses (cached)."""

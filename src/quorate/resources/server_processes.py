@@ -28,7 +28,7 @@ REDIS_IDENTITY: Final = "appendonlydir/quorate.identity"
 """The file that identifies the data if our Redis function was deleted. It is moved and deleted with the data."""
 LIBVIRT_DIRECTORY: Final = Path("/run/libvirt/qemu")
 """The directory with the PID file and status XML of each virtual machine. Only root can write there."""
-MOVED_MARK: Final = "https://quorate.invalid/moved"
+MIGRATION_MARKER_URI: Final = "https://quorate.invalid/moved"
 QEMU_USERS: Final = ("root", "libvirt-qemu", "qemu")
 _REDIS: Final = re.compile(r"(redis|valkey)-(server|check-rdb)")
 """On Debian, redis-server is a symlink to redis-check-rdb."""
@@ -65,17 +65,17 @@ class FoundServer(LocalValue, kw_only=True):
     data: str | None = None
     """The identity of a database, or "" if it has none. None for all other servers."""
     is_standby: bool = False
-    own_command: str = ""
+    custom_stop_command: str = ""
 
     @property
-    def what(self) -> str:
+    def description(self) -> str:
         """A description of the server for messages."""
         return f"{self.title} (process {self.processes[0].pid})"
 
     @property
-    def command(self) -> str:
+    def stop_command(self) -> str:
         """The command that stops the server."""
-        return self.own_command or f"kill -{self.stop_signal.name.removeprefix('SIG')} {self.processes[0].pid}"
+        return self.custom_stop_command or f"kill -{self.stop_signal.name.removeprefix('SIG')} {self.processes[0].pid}"
 
 
 def container_name(resource_id: str) -> str:
@@ -111,7 +111,7 @@ def _working_in(
     return tuple(sorted(found.values(), key=lambda one: (one.parent in found, one.start_ticks)))
 
 
-def _start_of(directory: str | Path, name: str, size: int) -> bytes:
+def _read_head(directory: str | Path, name: str, size: int) -> bytes:
     try:
         return read_head(f"{os.path.realpath(directory)}/{name}", size)
     except OSError:
@@ -121,7 +121,7 @@ def _start_of(directory: str | Path, name: str, size: int) -> bytes:
 def _postgresql(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | None:
     if not (found := _working_in(key.place, lambda name: name == "postgres", candidates)):
         return None
-    identity = _start_of(key.place, "global/pg_control", 8)
+    identity = _read_head(key.place, "global/pg_control", 8)
     return FoundServer(
         processes=found,
         title="PostgreSQL",
@@ -135,7 +135,7 @@ def _redis(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | None:
     servers = [one for one in candidates if "-check-" not in one.name]  # the repair tools are the same executable
     if not (found := _working_in(key.place, _REDIS.fullmatch, servers)):
         return None
-    identity = _start_of(key.place, REDIS_IDENTITY, 32).decode(errors="replace")
+    identity = _read_head(key.place, REDIS_IDENTITY, 32).decode(errors="replace")
     return FoundServer(processes=found, title="Redis", data=identity)
 
 
@@ -152,10 +152,12 @@ def _container(key: ServerKey, candidates: Sequence[Process]) -> FoundServer | N
     found = tuple(one for one in children if one.name != "podman" and not one.is_dying)  # podman only cleans up
     if not found:
         return None
-    return FoundServer(processes=found, title="the container", own_command=f"podman stop {monitors[found[0].parent]}")
+    return FoundServer(
+        processes=found, title="the container", custom_stop_command=f"podman stop {monitors[found[0].parent]}"
+    )
 
 
-def machine_process(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> Process | None:
+def qemu_process(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> Process | None:
     """Return the QEMU process of a domain. The PID file goes stale if libvirt is not running, so it is only a hint."""
     file = directory / f"{domain}.pid"
     try:
@@ -171,16 +173,16 @@ def machine_process(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> Process
         return None
 
 
-def find_machine(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> FoundServer | None:
+def find_vm(domain: str, directory: Path = LIBVIRT_DIRECTORY) -> FoundServer | None:
     """Return a running virtual machine, unless it is the paused target of a live migration by the cluster."""
-    if (process := machine_process(domain, directory)) is None or process.is_dying:
+    if (process := qemu_process(domain, directory)) is None or process.is_dying:
         return None
-    status = _start_of(directory, f"{domain}.xml", 1 << 22).decode(errors="replace")
+    status = _read_head(directory, f"{domain}.xml", 1 << 22).decode(errors="replace")
     with contextlib.suppress(OSError):
-        waits = not status or (MOVED_MARK in status and "<domstatus state='running'" not in status)
+        waits = not status or (MIGRATION_MARKER_URI in status and "<domstatus state='running'" not in status)
         if not (waits and "-incoming" in process.arguments()):
             command = f"virsh shutdown {domain}"
-            return FoundServer(processes=(process,), title=f"virtual machine {domain}", own_command=command)
+            return FoundServer(processes=(process,), title=f"virtual machine {domain}", custom_stop_command=command)
     return None
 
 
@@ -188,6 +190,6 @@ FINDERS: Final[Mapping[str, Callable[[ServerKey, Sequence[Process]], FoundServer
     "container": _container,
     "postgresql": _postgresql,
     "redis": _redis,
-    MACHINE_TYPE: lambda key, _: find_machine(key.place),
+    MACHINE_TYPE: lambda key, _: find_vm(key.place),
 }
 """The finder for each type whose server can also be started outside the cluster."""

@@ -6,7 +6,7 @@ from quorate.sdk.facilities import CallEnd, Program
 from quorate.sdk.resource_type import Context
 
 
-async def call_alone(context: Context, program: Program, timeout_ms: int) -> CallEnd:
+async def run_one_shot(context: Context, program: Program, timeout_ms: int) -> CallEnd:
     """Run a program in a temporary sandbox, and kill any processes that it leaves. Raise FacilityError."""
     sandbox = await context.processes.open_sandbox(lambda: None)
     try:

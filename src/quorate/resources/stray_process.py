@@ -50,7 +50,7 @@ def find_stray(
         argv = _command_line(pid)
         runs = _runs(pid, argv, arguments)
         own = user in {"", "root"} or _belongs_to(pid, user)
-        if runs and own and _is_outside(pid) and _names_same_files(pid, arguments, working_directory):
+        if runs and own and _in_host_namespace(pid) and _names_same_files(pid, arguments, working_directory):
             unless_returned.pop_all()
             return found
         if runs or _may_run(pid, argv, arguments[0]):
@@ -121,12 +121,12 @@ def _may_run(pid: int, argv: list[str], program: str) -> bool:
     has its own PID namespace, and writes its small PID from there into the PID file. Outside that namespace, such PIDs
     often belong to Quorate or to containers.
     """
-    if any(OWN_MODULES in word for word in argv) or not _is_outside(pid):
+    if any(OWN_MODULES in word for word in argv) or not _in_host_namespace(pid):
         return False
     return _name(program) in map(_name, argv[:3]) or _is_same(f"/proc/{pid}/exe", shutil.which(program) or program)
 
 
-def _is_outside(pid: int) -> bool:
+def _in_host_namespace(pid: int) -> bool:
     """Return True if the process is in our PID namespace, or if that is unknown."""
     try:
         return Path(f"/proc/{pid}/ns/pid").readlink() == Path("/proc/self/ns/pid").readlink()

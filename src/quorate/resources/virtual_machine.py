@@ -22,11 +22,11 @@ from quorate.model.resources.node_check import NOT_RUNNING, NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.long_steps import wait_with_progress, within
-from quorate.resources.packages import install_step
-from quorate.resources.server_processes import MOVED_MARK, machine_process
+from quorate.resources.long_steps import wait_with_progress, with_timeout
+from quorate.resources.packages import install_hint
+from quorate.resources.server_processes import MIGRATION_MARKER_URI, qemu_process
 from quorate.resources.shared_properties import number_property
-from quorate.resources.single_calls import call_alone
+from quorate.resources.single_calls import run_one_shot
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CallEnd, CannotStart, HeldProcess, HoldRefused, Program
@@ -35,7 +35,7 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow, Resou
 CALL_TIMEOUT_MS: Final = 60_000
 MIGRATION_TIMEOUT_MS: Final = 3_600_000
 CHECK_INTERVAL_S: Final = 0.1
-MARK: Final = ("--uri", MOVED_MARK)
+MARKER_OPTIONS: Final = ("--uri", MIGRATION_MARKER_URI)
 """The virsh options that select the migration marker in a domain's metadata."""
 
 MANIFEST: Final = Manifest(
@@ -115,7 +115,7 @@ class VirtualMachine(ResourceType):
     async def check_node(self) -> tuple[NodeCheck, ...]:
         """Check that the virtual machine is off."""
         domain = self.read_settings(Settings).domain
-        runs = await in_thread(machine_process, domain) is not None
+        runs = await in_thread(qemu_process, domain) is not None
         words, reason = f"virtual machine {domain} is off", "a start on another node would run it twice"
         return (NodeCheck(code=NOT_RUNNING, words=words, passed=not runs, reason=reason * runs, property="domain"),)
 
@@ -127,7 +127,7 @@ class VirtualMachine(ResourceType):
         """
         domain = self.read_settings(Settings).domain
         state = await self._state(domain)
-        if not state or (state.startswith("paused") and await self._read_mark(domain)):
+        if not state or (state.startswith("paused") and await self._read_marker(domain)):
             return ""
         return f"virtual machine {domain} ({state})"
 
@@ -149,11 +149,11 @@ class VirtualMachine(ResourceType):
         settings = self.read_settings(Settings)
         domain = settings.domain
         if await self._state(domain):
-            mark = await self._read_mark(domain)
+            mark = await self._read_marker(domain)
             with contextlib.suppress(ResourceFailed, HoldRefused):  # libvirt briefly lists a killed VM
                 await self._hold(domain)
-            if self._process is not None and _mark(self.context.token - 1) in mark:
-                await self._require("resume", domain)
+            if self._process is not None and _marker(self.context.token - 1) in mark:
+                await self._virsh_checked("resume", domain)
                 return
             await self.terminate()  # its memory is older than its disks
         if (defined := await in_thread(_name_in, settings.definition)) not in ("", domain):
@@ -161,13 +161,13 @@ class VirtualMachine(ResourceType):
             raise CannotComeOnlineHere(
                 f"{settings.definition} describes the machine {defined}; set domain={defined}, or another definition"
             )
-        await self._wait_until_forgotten(domain)
+        await self._wait_until_gone(domain)
         self._created = domain
-        await self._require("create", settings.definition, "--paused")
+        await self._virsh_checked("create", settings.definition, "--paused")
         await self._hold(domain)
-        await self._require("resume", domain)
+        await self._virsh_checked("resume", domain)
 
-    async def _wait_until_forgotten(self, domain: str) -> None:
+    async def _wait_until_gone(self, domain: str) -> None:
         """Wait until libvirt has noticed that the VM's process was killed. Raise ResourceFailed."""
         try:
             async with asyncio.timeout(CALL_TIMEOUT_MS / 1000):
@@ -183,7 +183,7 @@ class VirtualMachine(ResourceType):
 
     async def _hold(self, domain: str) -> None:
         """Register the VM's process with the sentinel, tying it to the lease. Raise ResourceFailed or HoldRefused."""
-        if (process := await in_thread(machine_process, domain)) is None:
+        if (process := await in_thread(qemu_process, domain)) is None:
             raise ResourceFailed(f"the process of the virtual machine {domain} is unknown")
         self._stopping = False
         self._process = await self.context.processes.hold(process.pid, self._on_exit)
@@ -206,12 +206,12 @@ class VirtualMachine(ResourceType):
         if not node or not settings.migrate_to:
             return False
         self._stopping = True
-        mark = ("--live", "--key", "quorate", "--set", _mark(self.context.token))
+        mark = ("--live", "--key", "quorate", "--set", _marker(self.context.token))
         options = ("--live", "--suspend", *shlex.split(settings.migration_options))
         target = settings.migrate_to.replace("{node}", node)
         try:
-            await self._require("metadata", domain, *MARK, *mark)
-            step = self._require("migrate", *options, domain, target, timeout_ms=MIGRATION_TIMEOUT_MS)
+            await self._virsh_checked("metadata", domain, *MARKER_OPTIONS, *mark)
+            step = self._virsh_checked("migrate", *options, domain, target, timeout_ms=MIGRATION_TIMEOUT_MS)
             await wait_with_progress(self.context, f"the virtual machine moves to {node}", step)
         except ResourceFailed as problem:
             self.context.log(f"live migration is not possible, so the machine restarts: {problem}", level="warning")
@@ -223,8 +223,8 @@ class VirtualMachine(ResourceType):
         self._stopping = True
         assert self._process is not None
         try:
-            await self._require("shutdown", settings.domain)
-            end = within(settings.stop_grace_s, self._process.wait())
+            await self._virsh_checked("shutdown", settings.domain)
+            end = with_timeout(settings.stop_grace_s, self._process.wait())
             await wait_with_progress(self.context, "waiting for the virtual machine to shut down", end)
         except ResourceFailed as problem:
             self.context.log(f"the virtual machine is powered off without a shutdown: {problem}", level="warning")
@@ -271,12 +271,12 @@ class VirtualMachine(ResourceType):
             raise MissingForNow(f"libvirt does not respond on this node: {end.text}")
         return ""
 
-    async def _read_mark(self, domain: str) -> str:
+    async def _read_marker(self, domain: str) -> str:
         """Return the migration marker of a VM that the cluster has moved, or ""."""
-        end = await self._virsh("metadata", domain, *MARK)
+        end = await self._virsh("metadata", domain, *MARKER_OPTIONS)
         return end.output if end.exit_code == 0 else ""
 
-    async def _require(self, *args: str, timeout_ms: int = CALL_TIMEOUT_MS) -> None:
+    async def _virsh_checked(self, *args: str, timeout_ms: int = CALL_TIMEOUT_MS) -> None:
         """Run a virsh command. Raise ResourceFailed if it fails."""
         end = await self._virsh(*args, timeout_ms=timeout_ms)
         if end.exit_code != 0:
@@ -286,9 +286,9 @@ class VirtualMachine(ResourceType):
         arguments = ("virsh", "--connect", "qemu:///system", *args)
         program = Program(arguments=arguments, environment={"LC_ALL": "C"}, user="", uses_cluster=False)
         try:
-            return await call_alone(self.context, program, timeout_ms)
+            return await run_one_shot(self.context, program, timeout_ms)
         except CannotStart as problem:
-            raise CannotComeOnlineHere(f"{problem}. Install it: {install_step('libvirt-clients')}") from problem
+            raise CannotComeOnlineHere(f"{problem}. Install it: {install_hint('libvirt-clients')}") from problem
 
 
 def _name_in(definition: str) -> str:
@@ -299,6 +299,6 @@ def _name_in(definition: str) -> str:
         return ""
 
 
-def _mark(assignment: int) -> str:
+def _marker(assignment: int) -> str:
     """Return the migration marker that the previous owner sets under this assignment."""
     return f'<moved assignment="{assignment}"/>'

@@ -72,7 +72,7 @@ async def keep_repository(primary: Postgresql) -> None:
     async with asyncio.timeout(3 * TIMEOUT_S):
         while True:
             await primary.followers()
-            keeper, work = primary._backups._keeper, primary._backups._work
+            keeper, work = primary._backups._maintainer, primary._backups._work
             assert keeper is not None, primary.problem()
             if work is not None and work.done():
                 assert not primary._backups._failure, primary._backups._failure

@@ -71,7 +71,7 @@ async def ask(node: int, *command: str, password: str = SECRETS["password"], por
 
 async def administer(replica: Redis, *command: str) -> str:
     """Return the answer to an administrator of the node, who can read the password of the cluster's user."""
-    password = Path(replica._server.files.password).read_text()  # noqa: ASYNC240 - it is in memory
+    password = Path(replica._server.files.password_file).read_text()  # noqa: ASYNC240 - it is in memory
     return await ask(int(replica.context.node[1:]), "--user", CLUSTER_USER, *command, password=password)
 
 

@@ -12,7 +12,7 @@ from typing import Final
 import msgspec
 
 from quorate.resources.postgresql.manifest import MANIFEST, Settings
-from quorate.resources.postgresql.programs import NoPrograms, _version_in, find_programs
+from quorate.resources.postgresql.programs import NoBinaries, _version_in, find_bindir
 
 DEFAULTS: Final = msgspec.convert({one.name: one.default for one in MANIFEST.properties}, Settings)
 INSTALLER: Final = Path(__file__).parents[3] / "packaging/postgresql.py"
@@ -22,15 +22,15 @@ INSTALLER: Final = Path(__file__).parents[3] / "packaging/postgresql.py"
 def programs_of(version: str) -> Path:
     """Return the folder with the programs of a major version. Install them if this machine lacks them."""
     try:
-        return find_programs(DEFAULTS, version)
-    except NoPrograms:
+        return find_bindir(DEFAULTS, version)
+    except NoBinaries:
         return Path(subprocess.check_output([sys.executable, INSTALLER, version], text=True, timeout=600).strip())
 
 
 def _of_this_machine() -> Path:
     try:
-        return find_programs(DEFAULTS, "")
-    except NoPrograms:
+        return find_bindir(DEFAULTS, "")
+    except NoBinaries:
         return Path("/nonexistent")  # pytest must load the tests before it can skip them
 
 

@@ -53,13 +53,13 @@ CASES = {
         f"{START}; sync .",
         f'test "$(cat {AUTO})" = own',
     ),
-    "mark of an older PostgreSQL copy": ("", script(older_copy.MARK, "."), f"test -e {postgresql.STANDBY_MARK}"),
+    "mark of an older PostgreSQL copy": ("", script(older_copy.MARK, "."), f"test -e {postgresql.STANDBY_MARKER}"),
     "identity of Redis data": (
         "mkdir appendonlydir",
-        script(redis.NOTE_IDENTITY, ".", "a"),
+        script(redis.WRITE_IDENTITY, ".", "a"),
         f"grep a {REDIS_IDENTITY}",
     ),
-    "mark of a secured Redis": ("", script(redis.NOTE_SECURED, "."), f"test -e {redis.SECURED}"),
+    "mark of a secured Redis": ("", script(redis.MARK_SECURED, "."), f"test -e {redis.SECURED_MARKER}"),
 }
 
 

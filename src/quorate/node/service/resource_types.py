@@ -15,8 +15,8 @@ from quorate.model.resources.registered_type import version_of
 from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest, Violation
 from quorate.model.resources.units import unit_of
-from quorate.resources import BUILT_IN, UnknownType, find_manifest, find_type, is_agent, is_read_by_program
-from quorate.resources.loading.own_types import TypeUnusable, own_type_names, read_manifest_of_code
+from quorate.resources import BUILT_IN, UnknownType, find_manifest, find_type, is_agent, needs_subprocess
+from quorate.resources.loading.own_types import TypeUnusable, custom_type_names, read_manifest_of_code
 from quorate.runtime.disk_work import DiskWork
 from quorate.runtime.threads import is_in_event_loop
 
@@ -46,7 +46,7 @@ class InstalledTypes:
 
     def why_unusable(self, type_name: str) -> str:
         """Read a type. Return why this node cannot use it, or "" if it can. This can take seconds."""
-        if not is_in_event_loop() or not is_read_by_program(type_name):
+        if not is_in_event_loop() or not needs_subprocess(type_name):
             try:
                 self._manifests[type_name] = find_manifest(type_name)
             except UnknownType as problem:
@@ -93,7 +93,7 @@ class InstalledTypes:
 
     def names(self) -> tuple[str, ...]:
         """Return the names of all types, with only placeholder patterns for systemd units and OCF agents."""
-        return (*BUILT_IN, *own_type_names(), "systemd:UNIT", "ocf:PROVIDER:AGENT", f"{AGENT_TYPES}PROVIDER:AGENT")
+        return (*BUILT_IN, *custom_type_names(), "systemd:UNIT", "ocf:PROVIDER:AGENT", f"{AGENT_TYPES}PROVIDER:AGENT")
 
     def search(self, text: str) -> tuple[str, ...]:
         """Return the names of all installed types that contain `text`, including systemd units and OCF agents."""
@@ -102,7 +102,7 @@ class InstalledTypes:
         }
         files = (file for file in AGENT_DIRECTORY.glob("*/*") if file.is_file() and not file.name.startswith("."))
         agents = (f"ocf:{agent.parent.name}:{agent.name}" for agent in files)
-        names = (*BUILT_IN, *own_type_names(), *sorted(f"systemd:{unit}" for unit in units), *sorted(agents))
+        names = (*BUILT_IN, *custom_type_names(), *sorted(f"systemd:{unit}" for unit in units), *sorted(agents))
         return tuple(name for name in names if text.casefold() in name.casefold())
 
 

@@ -158,8 +158,8 @@ class UnmanagedServerTask:
         is_rival = watch.has_data_of(found) and not found.is_standby
         shown = UnmanagedServer(
             resource=watch.name,
-            what=found.what,
-            command=found.command,
+            what=found.description,
+            command=found.stop_command,
             is_rival=is_rival,
             is_allowed=not watch.may_stop,
         )
@@ -168,7 +168,9 @@ class UnmanagedServerTask:
         elif action == "report":
             self._guarded.pop(resource, None)
         elif action == "stop" and resource not in self._stopping:
-            log.warning("unmanaged server", detail=f"{watch.name}: {found.what} runs outside the cluster; stopping it")
+            log.warning(
+                "unmanaged server", detail=f"{watch.name}: {found.description} runs outside the cluster; stopping it"
+            )
             self._stopping[resource] = now_s, shown
             send_signal(found.processes[0], found.stop_signal)
         elif action == "stop" and now_s >= self._stopping[resource][0] + GRACE_S:

@@ -47,7 +47,7 @@ async def measure_machines(
 ) -> Measurements:
     """Measure machines that belong to no cluster yet.
 
-    `openings` opens the session with each machine. `say` receives the progress. `storage` has the shared directories
+    `openings` opens the session with each machine. `report` receives the progress. `storage` has the shared directories
     and disks that all machines must check. With `reserves`, they also test reservations on the shared disks that none
     of them uses. Machines that want to join a running cluster are measured together with its nodes, and this node holds
     the locks in the shared directories.

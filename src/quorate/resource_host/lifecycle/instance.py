@@ -305,7 +305,7 @@ class Instance:
         """Return what the type's `probe` finds, and stop it if `action` says so. Propagates the type's exceptions."""
         try:
             if action == "undo":
-                undo = partial(cast("OcfAgent", self._type).undo, may_use_disk=self.spec.may_use_disk)
+                undo = partial(cast("OcfAgent", self._type).clean_up, may_use_disk=self.spec.may_use_disk)
                 await self._calls.call("stop", undo)
                 return ""
             found = await self._calls.call("probe", self._type.probe)

@@ -54,14 +54,14 @@ class Provider(ABC):
         """Look up this node's id and check that it can take the address. Needs neither the CLI nor credentials."""
 
     @abstractmethod
-    async def elsewhere(self) -> str:
+    async def other_target(self) -> str:
         """Return the current target of the address, or "" if it is this node."""
 
     @abstractmethod
     async def assign(self) -> None:
         """Request that the address point at this node. The cloud may accept the request and apply it late or never."""
 
-    async def obstacle(self) -> str:
+    async def traffic_problem(self) -> str:
         """Return why no traffic arrives although the address points at this node, or ""."""
         return ""
 
@@ -93,7 +93,7 @@ class Provider(ABC):
         last = result.output.strip().rpartition("\n")[2]
         return f"{self.program} {result.words}" + (f": {last}" if last else "")
 
-    def _read(self, output: str, kind: type[T]) -> T:
+    def _parse_json(self, output: str, kind: type[T]) -> T:
         """Parse the JSON in a command's output, skipping any warning lines."""
         for start in re.finditer(r"^[\[{]", output, re.MULTILINE):
             with contextlib.suppress(ValueError, msgspec.ValidationError):
@@ -119,11 +119,11 @@ class _Aws(Provider):
 
         self._region = await query_metadata("placement/region")
         self._interface = await query_metadata(
-            f"network/interfaces/macs/{await self._choose_card(query_metadata)}/interface-id"
+            f"network/interfaces/macs/{await self._choose_mac(query_metadata)}/interface-id"
         )
 
     @abstractmethod
-    async def _choose_card(self, query_metadata: Callable[[str], Awaitable[str]]) -> str:
+    async def _choose_mac(self, query_metadata: Callable[[str], Awaitable[str]]) -> str:
         """Return the MAC address of the network interface that should receive the traffic."""
 
     def _is_in(self, networks: str) -> bool:
@@ -149,18 +149,18 @@ class AwsRoute(_Aws):
         return str(ip_network(self._address))
 
     @override
-    async def _choose_card(self, query_metadata: Callable[[str], Awaitable[str]]) -> str:
-        card = await query_metadata("mac")
-        if self._is_in(await query_metadata(f"network/interfaces/macs/{card}/vpc-ipv4-cidr-blocks")):
+    async def _choose_mac(self, query_metadata: Callable[[str], Awaitable[str]]) -> str:
+        mac = await query_metadata("mac")
+        if self._is_in(await query_metadata(f"network/interfaces/macs/{mac}/vpc-ipv4-cidr-blocks")):
             raise CloudError(f"{self._address} is inside the VPC; aws-route needs an address outside of it")
-        return card
+        return mac
 
     @override
-    async def elsewhere(self) -> str:
+    async def other_target(self) -> str:
         tables, key = self._settings.route_tables or [], f"Destination{'Ipv6' * (self._address.version == 6)}CidrBlock"
         query = f"RouteTables[].[RouteTableId, Routes[?{key}=='{self._destination}'] | [0]]"
         output = await self._ec2("describe-route-tables", "--route-table-ids", *tables, "--query", query)
-        routes = dict(self._read(output, list[tuple[str, dict[str, object] | None]]))
+        routes = dict(self._parse_json(output, list[tuple[str, dict[str, object] | None]]))
         self._without_route = frozenset(table for table in tables if not routes.get(table))
         targets = {table: (routes.get(table) or {}).get("NetworkInterfaceId") for table in tables}
         return ", ".join(
@@ -183,11 +183,11 @@ class AwsRoute(_Aws):
             raise problems[0]
 
     @override
-    async def obstacle(self) -> str:
+    async def traffic_problem(self) -> str:
         if not self._is_forwarding:
             which = ("--network-interface-ids", self._interface, "--query", "NetworkInterfaces[].SourceDestCheck")
             output = await self._ec2("describe-network-interfaces", *which)
-            self._is_forwarding = not any(self._read(output, list[bool]))
+            self._is_forwarding = not any(self._parse_json(output, list[bool]))
         remedy = f"aws ec2 modify-network-interface-attribute --network-interface-id {self._interface}"
         found = f"the source/destination check of AWS drops the traffic; run: {remedy} --no-source-dest-check"
         return "" if self._is_forwarding else found
@@ -197,18 +197,18 @@ class AwsPrivate(_Aws):
     """A secondary private IPv4 address, which stays in its subnet. An Elastic IP address follows it."""
 
     @override
-    async def _choose_card(self, query_metadata: Callable[[str], Awaitable[str]]) -> str:
-        for card in (await query_metadata("network/interfaces/macs/")).replace("/", " ").split():
-            if self._is_in(await query_metadata(f"network/interfaces/macs/{card}/subnet-ipv4-cidr-block")):
-                return card
+    async def _choose_mac(self, query_metadata: Callable[[str], Awaitable[str]]) -> str:
+        for mac in (await query_metadata("network/interfaces/macs/")).replace("/", " ").split():
+            if self._is_in(await query_metadata(f"network/interfaces/macs/{mac}/subnet-ipv4-cidr-block")):
+                return mac
         raise CloudError(f"{self._address} is in no IPv4 subnet of this node; between subnets, use aws-route")
 
     @override
-    async def elsewhere(self) -> str:
+    async def other_target(self) -> str:
         # Other VPCs can use the same address, so query only this node's interface.
         query = "NetworkInterfaces[].PrivateIpAddresses[].PrivateIpAddress"
         which = ("--network-interface-ids", self._interface, "--query", query)
-        own = self._read(await self._ec2("describe-network-interfaces", *which), list[str])
+        own = self._parse_json(await self._ec2("describe-network-interfaces", *which), list[str])
         return "" if str(self._address) in own else "another network interface, or none"
 
     @override
@@ -241,8 +241,8 @@ class Hetzner(Provider):
         self._server = await self._metadata("hetzner/v1/metadata/instance-id", {})
 
     @override
-    async def elsewhere(self) -> str:
-        for one in self._read(await self._floating_ip("list", "--output", "json"), list[_FloatingIp]):
+    async def other_target(self) -> str:
+        for one in self._parse_json(await self._floating_ip("list", "--output", "json"), list[_FloatingIp]):
             with contextlib.suppress(ValueError):
                 if self._address in ip_network((one.ip.partition("/")[0], 64 if ":" in one.ip else 32), strict=False):
                     self._floating_id = one.id
@@ -253,7 +253,7 @@ class Hetzner(Provider):
 
     @override
     async def assign(self) -> None:
-        if self._floating_id or await self.elsewhere():
+        if self._floating_id or await self.other_target():
             await self._floating_ip("assign", str(self._floating_id), self._server)
 
     async def _floating_ip(self, *argv: str) -> str:
@@ -278,7 +278,7 @@ class Command(Provider):
         """Do nothing: the program identifies the node itself."""
 
     @override
-    async def elsewhere(self) -> str:
+    async def other_target(self) -> str:
         result = await self._run((*self._argv, "check"), {"QUORATE_ADDRESS": str(self._address)})
         if result.exit_code not in (0, POINTS_ELSEWHERE):
             raise CloudError(self._failure(result))

@@ -21,20 +21,20 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources.cloud.manifest import MANIFEST, Settings
 from quorate.resources.cloud.providers import PROVIDERS, CloudError, Provider
 from quorate.resources.long_steps import report_waiting
-from quorate.resources.packages import install_step
+from quorate.resources.packages import install_hint
 from quorate.resources.program_checks import check_program
-from quorate.resources.single_calls import call_alone
+from quorate.resources.single_calls import run_one_shot
 from quorate.runtime.overriding import override
 from quorate.runtime.proxy import STANDARD_VARIABLES, Proxy
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import CallEnd, CannotStart, FacilityError, Program
 from quorate.sdk.resource_type import ResourceProblem, ResourceType
 
-READ_PAUSES_S: Final = (2.0, 5.0, 10.0, 30.0, 60.0)
+POLL_INTERVALS_S: Final = (2.0, 5.0, 10.0, 30.0, 60.0)
 """The polling intervals once the address points at this node. The last one repeats."""
-RETRY_PAUSES_S: Final = (1.0, 2.0, 4.0, 8.0, 15.0, 30.0)
+RETRY_DELAYS_S: Final = (1.0, 2.0, 4.0, 8.0, 15.0, 30.0)
 """The backoff delays after failed attempts. They grow because clouds rate-limit requests."""
-MANY_CORRECTIONS: Final = 3
+CONFLICT_THRESHOLD: Final = 3
 CORRECTION_PERIOD_S: Final = 600.0
 CHECK_TIMEOUT_S: Final = 0.5
 """The timeout for the metadata service in `check_node`."""
@@ -44,7 +44,7 @@ class CloudAddress(ResourceType):
     """A resource that keeps one cloud address pointed at its node."""
 
     manifest: ClassVar[Manifest] = MANIFEST
-    _keeper: asyncio.Task[None] | None = None
+    _reconciler: asyncio.Task[None] | None = None
     _problem = ""
     _is_starting = False
 
@@ -66,7 +66,7 @@ class CloudAddress(ResourceType):
                 code="program_installed",
                 words=f"{provider.program} is installed",
                 passed=is_installed,
-                reason="" if is_installed else install_step(provider.package),
+                reason="" if is_installed else install_hint(provider.package),
                 property="provider",
             ),
             NodeCheck(
@@ -87,7 +87,7 @@ class CloudAddress(ResourceType):
             f"the cloud has not confirmed yet that {settings.address} points at this node",
             True,
         )
-        self._keeper = start_supervised("cloud address", lambda: self._keep(settings, arrived))
+        self._reconciler = start_supervised("cloud address", lambda: self._reconcile(settings, arrived))
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(settings.start_wait_ms / 1000):
                 await arrived.wait()
@@ -103,46 +103,46 @@ class CloudAddress(ResourceType):
     @override
     async def terminate(self) -> None:
         """Cancel any running call, and leave the address where it is."""
-        if self._keeper is not None:
-            self._keeper.cancel()
-            await asyncio.wait({self._keeper})
-            self._keeper = None
+        if self._reconciler is not None:
+            self._reconciler.cancel()
+            await asyncio.wait({self._reconciler})
+            self._reconciler = None
 
     @override
     async def is_alive(self) -> bool:
         """Return True while the resource is online, regardless of the cloud's state."""
-        if self._keeper is not None and self._problem:
+        if self._reconciler is not None and self._problem:
             self._report(self._problem)
-        return self._keeper is not None
+        return self._reconciler is not None
 
-    async def _keep(self, settings: Settings, arrived: asyncio.Event) -> None:
+    async def _reconcile(self, settings: Settings, arrived: asyncio.Event) -> None:
         """Point the address at this node, and reassign it whenever it points elsewhere."""
         provider, address = PROVIDERS[settings.provider](settings, self._run), settings.address
         clock, corrections_s, target = asyncio.get_running_loop(), list[float](), ""
         while True:
-            for pause_s in _pauses(RETRY_PAUSES_S):
-                if not (problem := await _fetch(provider)):
+            for pause_s in _pauses(RETRY_DELAYS_S):
+                if not (problem := await _try_assign(provider)):
                     break
                 self._report(
                     f"clients may not reach {address}, because the cloud has not moved it to this node: {problem}"
                 )
                 await asyncio.sleep(pause_s)
-            self._report(_rivalry(address, corrections_s))
+            self._report(_conflict_warning(address, corrections_s))
             arrived.set()
-            for pause_s in _pauses(READ_PAUSES_S):
+            for pause_s in _pauses(POLL_INTERVALS_S):
                 await asyncio.sleep(pause_s)
                 corrections_s = [at_s for at_s in corrections_s if clock.time() - at_s < CORRECTION_PERIOD_S]
                 try:
-                    if target := await provider.elsewhere():
+                    if target := await provider.other_target():
                         break
-                    problem = await provider.obstacle()
+                    problem = await provider.traffic_problem()
                 except CloudError as error:
                     problem = f"{address} pointed at this node, but the cloud cannot be asked now: {error}"
-                self._report(problem or _rivalry(address, corrections_s))
+                self._report(problem or _conflict_warning(address, corrections_s))
             corrections_s.append(clock.time())
             moved = f"the cloud has pointed {address} at {target}; this node takes it back"
             self.context.log(moved, level="warning")
-            self._report(_rivalry(address, corrections_s) or moved)
+            self._report(_conflict_warning(address, corrections_s) or moved)
 
     def _report(self, problem: str) -> None:
         self._problem = problem
@@ -156,24 +156,24 @@ class CloudAddress(ResourceType):
     async def _run(self, argv: Sequence[str], environment: Mapping[str, str]) -> CallEnd:
         settings = self.read_settings(Settings)
         try:
-            hidden, token = await self.context.secret("secret_environment"), await self.context.secret("token")
-            entries = (*settings.environment, *map(str, hidden if isinstance(hidden, list) else ()))
+            secrets, token = await self.context.secret("secret_environment"), await self.context.secret("token")
+            entries = (*settings.environment, *map(str, secrets if isinstance(secrets, list) else ()))
             given = dict(entry.split("=", 1) for entry in entries) | ({"HCLOUD_TOKEN": str(token)} if token else {})
             if given.keys().isdisjoint(STANDARD_VARIABLES):  # a proxy of the resource replaces that of the node
                 given |= Proxy.of_node().for_programs()
             program = Program(
                 arguments=tuple(argv), environment={**environment, **given}, user=settings.user, uses_cluster=False
             )
-            return await call_alone(self.context, program, settings.call_limit_ms)
+            return await run_one_shot(self.context, program, settings.call_limit_ms)
         except (ResourceProblem, FacilityError, OSError) as problem:
             package = PROVIDERS[settings.provider](settings, self._run).package
             is_missing = isinstance(problem, CannotStart) and package and shutil.which(argv[0]) is None
             raise CloudError(
-                f"{argv[0]} is missing: {install_step(package)}" if is_missing else str(problem)
+                f"{argv[0]} is missing: {install_hint(package)}" if is_missing else str(problem)
             ) from problem
 
 
-async def _fetch(provider: Provider) -> str:
+async def _try_assign(provider: Provider) -> str:
     """Try once to point the address at this node. Return why it still points elsewhere, or ""."""
     refusal = ""
     try:
@@ -182,7 +182,7 @@ async def _fetch(provider: Provider) -> str:
             await provider.assign()
         except CloudError as problem:  # the address may point here anyway
             refusal = str(problem)
-        target = await provider.elsewhere()
+        target = await provider.other_target()
     except CloudError as problem:
         return refusal or str(problem)
     return target and (refusal or f"it still points at {target}")
@@ -192,8 +192,8 @@ def _pauses(pauses_s: Sequence[float]) -> itertools.chain[float]:
     return itertools.chain(pauses_s, itertools.repeat(pauses_s[-1]))
 
 
-def _rivalry(address: str, corrections_s: Sequence[float]) -> str:
+def _conflict_warning(address: str, corrections_s: Sequence[float]) -> str:
     """Return a warning if the address had to be reassigned often, or ""."""
-    if len(corrections_s) < MANY_CORRECTIONS:
+    if len(corrections_s) < CONFLICT_THRESHOLD:
         return ""
     return f"somebody else moves {address} again and again; look for another cluster or a script that manages it"

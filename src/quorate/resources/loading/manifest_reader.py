@@ -15,8 +15,8 @@ def main() -> None:
     If the second argument is `-`, read the type's source code from stdin.
     """
     name, code = sys.argv[1], sys.stdin.buffer.read() if sys.argv[2:] == ["-"] else None
-    with os.fdopen(os.dup(1), "wb") as stdout, open(os.devnull, "wb") as nothing:  # noqa: PTH123 - a device
-        os.dup2(nothing.fileno(), 1)
+    with os.fdopen(os.dup(1), "wb") as stdout, open(os.devnull, "wb") as devnull:  # noqa: PTH123 - a device
+        os.dup2(devnull.fileno(), 1)
         try:
             found = ManifestResult(manifest=versioned_manifest(name) if code is None else manifest_in_code(name, code))
         except TypeUnusable as problem:

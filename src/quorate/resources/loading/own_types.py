@@ -82,7 +82,7 @@ def type_file(name: str) -> Path | None:
     return next((file for file in files if file.exists()), None)
 
 
-def own_type_names() -> tuple[str, ...]:
+def custom_type_names() -> tuple[str, ...]:
     """Return the names of all types in files and in installed packages."""
     names = {
         path.stem for directory in _directories() for path in directory.glob("*.py") if TYPE_NAME.fullmatch(path.stem)
@@ -95,8 +95,8 @@ def load_type(name: str) -> type[ResourceType]:
 
     A type file is reloaded if it has changed. A package is loaded only once per process.
     """
-    place = _place(name)
-    return load_from(place, _changed_ns(place))
+    location = _locate(name)
+    return load_from(location, _mtime_ns(location))
 
 
 def read_manifest(name: str) -> Manifest:
@@ -104,16 +104,16 @@ def read_manifest(name: str) -> Manifest:
 
     The result is cached until the type's file or package version changes.
     """
-    place = _place(name)
-    version = f"{place} {_changed_ns(place)} {_package_version(name)}"
-    silent = TypeUnusable(f"{place} was not loaded within {LOAD_TIMEOUT_S:g} s, or terminated the process")
-    if time.monotonic() < _silent_until_s.get((name, version), 0.0):
-        raise silent
+    location = _locate(name)
+    version = f"{location} {_mtime_ns(location)} {_package_version(name)}"
+    timed_out = TypeUnusable(f"{location} was not loaded within {LOAD_TIMEOUT_S:g} s, or terminated the process")
+    if time.monotonic() < _retry_at_s.get((name, version), 0.0):
+        raise timed_out
     try:
         result = _read_cached(name, version)
     except _NoResponse:
-        _silent_until_s[name, version] = time.monotonic() + RETRY_S
-        raise silent from None
+        _retry_at_s[name, version] = time.monotonic() + RETRY_S
+        raise timed_out from None
     if result.manifest is None:
         raise TypeUnusable(result.problem)
     return result.manifest
@@ -130,7 +130,7 @@ def read_manifest_of_code(name: str, code: str) -> Manifest:
     return result.manifest
 
 
-def _place(name: str) -> Path | str:
+def _locate(name: str) -> Path | str:
     """Return the file of a type, or its import path `module:Class`. Raises TypeUnusable."""
     if ":" in name:
         if not _CLASS.fullmatch(name):
@@ -159,55 +159,57 @@ def versioned_manifest(name: str) -> Manifest:
 
     The version is the package version, or a prefix of the file's digest.
     """
-    kind, place = load_type(name), _place(name)
-    version = "" if isinstance(place, Path) else _package_version(name)
+    kind, location = load_type(name), _locate(name)
+    version = "" if isinstance(location, Path) else _package_version(name)
     path = getattr(sys.modules[kind.__module__], "__file__", None)
     if not version and path:
         version = version_of(Path(path).read_bytes())
-    is_registered = isinstance(place, Path) and place.parent == _registered_directory()
+    is_registered = isinstance(location, Path) and location.parent == _registered_directory()
     return replace(kind.manifest, code_version=version, is_registered=is_registered)
 
 
 def manifest_in_code(name: str, code: bytes) -> Manifest:
     """Run the code of a type in this process, and return its manifest. Raises TypeUnusable."""
     path = Path(f"{name}.py")
-    return _checked(path, lambda: _class_in_code(path, code)).manifest
+    return _load_checked(path, lambda: _class_in_code(path, code)).manifest
 
 
-def _changed_ns(place: Path | str) -> int:
+def _mtime_ns(location: Path | str) -> int:
     """Return the mtime of a type's file, or 0 for a type in a package."""
-    return place.stat().st_mtime_ns if isinstance(place, Path) and place.exists() else 0
+    return location.stat().st_mtime_ns if isinstance(location, Path) and location.exists() else 0
 
 
 @functools.cache
-def load_from(place: Path | str, changed_ns: int = 0) -> type[ResourceType]:
+def load_from(location: Path | str, mtime_ns: int = 0) -> type[ResourceType]:
     """Load the class of a type from a file or from the import path `module:Class`. Raises TypeUnusable.
 
-    `changed_ns` is only part of the cache key, so that a changed file is reloaded.
+    `mtime_ns` is only part of the cache key, so that a changed file is reloaded.
     """
-    del changed_ns
-    return _checked(place, lambda: _class_in_file(place) if isinstance(place, Path) else _class_in_package(place))
+    del mtime_ns
+    return _load_checked(
+        location, lambda: _class_in_file(location) if isinstance(location, Path) else _class_in_package(location)
+    )
 
 
-def _checked(place: Path | str, load: Callable[[], object]) -> type[ResourceType]:
+def _load_checked(location: Path | str, load: Callable[[], object]) -> type[ResourceType]:
     """Call `load`, and check that it returns a resource type with a valid manifest. Raises TypeUnusable."""
     try:
         found = load()
     except TypeUnusable:
         raise
     except (Exception, SystemExit) as problem:
-        raise TypeUnusable(f"{place} cannot be loaded: {type(problem).__name__}: {problem}") from problem
+        raise TypeUnusable(f"{location} cannot be loaded: {type(problem).__name__}: {problem}") from problem
     if not (isinstance(found, type) and issubclass(found, ResourceType) and hasattr(found, "manifest")):
-        raise TypeUnusable(f"{place} is not a resource type with a manifest")
+        raise TypeUnusable(f"{location} is not a resource type with a manifest")
     try:
         # Authors can pass values of any type. The round trip validates them and converts strings such as kind="integer"
         # to enum members.
         found.manifest = decode(encode(found.manifest), Manifest, "manifest")
     except (CorruptData, TypeError) as problem:
-        raise TypeUnusable(f"the manifest in {place} has a value of a wrong type: {problem}") from problem
+        raise TypeUnusable(f"the manifest in {location} has a value of a wrong type: {problem}") from problem
     faults = check_manifest(found.manifest)
     if has_errors(faults):
-        raise TypeUnusable(f"the manifest in {place} is not valid: {'; '.join(fault.what for fault in faults)}")
+        raise TypeUnusable(f"the manifest in {location} is not valid: {'; '.join(fault.what for fault in faults)}")
     return found
 
 
@@ -237,8 +239,8 @@ def _class_in_code(path: Path, code: bytes) -> object:
     raise TypeUnusable(f"{path} has no resource type whose manifest has the name {path.stem}{only}")
 
 
-def _class_in_package(place: str) -> object:
-    module_name, _, class_name = place.partition(":")
+def _class_in_package(location: str) -> object:
+    module_name, _, class_name = location.partition(":")
     return getattr(importlib.import_module(module_name), class_name)
 
 
@@ -265,5 +267,5 @@ def _run_reader(*arguments: str, code: bytes = b"") -> ManifestResult:
         raise _NoResponse from None
 
 
-_silent_until_s: Final[dict[tuple[str, str], float]] = {}
+_retry_at_s: Final[dict[tuple[str, str], float]] = {}
 """The time of the next attempt for each type whose load timed out."""

@@ -45,17 +45,17 @@ from quorate.sdk.resource_type import (
     ResourceFailed,
 )
 
-RUNS: Final = frozenset({0, 8, 190, 191})
+RUNNING: Final = frozenset({0, 8, 190, 191})
 DEGRADED: Final = frozenset({190, 191})
-PRIMARY: Final = frozenset({8, 191})
+PROMOTED: Final = frozenset({8, 191})
 DEPTH: Final = "monitor_depth"
 PROMOTE: Final = "promote"
-LIMITS: Final = {"start": "start_timeout_ms", "stop": "stop_timeout_ms", "monitor": "monitor_timeout_ms"}
+TIMEOUT_PROPERTIES: Final = {"start": "start_timeout_ms", "stop": "stop_timeout_ms", "monitor": "monitor_timeout_ms"}
 """The timeout property of each action."""
 MAX_TIMEOUT_MS: Final = 86_400_000
-OWN_PROPERTIES: Final = frozenset({DEPTH, PROMOTE, *LIMITS.values()})
+META_PROPERTIES: Final = frozenset({DEPTH, PROMOTE, *TIMEOUT_PROPERTIES.values()})
 """The properties that are not passed to the agent as parameters."""
-PACEMAKER: Final = Path(__file__).with_name("pacemaker")
+PACEMAKER_SHIMS: Final = Path(__file__).with_name("pacemaker")
 """The directory with the shims for Pacemaker's command-line tools."""
 CLONE_META_ATTRIBUTES: Final = (
     "clone_max",
@@ -66,22 +66,22 @@ CLONE_META_ATTRIBUTES: Final = (
     "promoted_node_max",
 )
 """Pacemaker's meta-attributes that tell an agent how many clone instances run, and how many are promoted."""
-WITHOUT_PROMOTION: Final = frozenset({"heartbeat:SAPInstance", "heartbeat:db2", "heartbeat:mysql", "heartbeat:pgsql"})
+UNPROMOTED_AGENTS: Final = frozenset({"heartbeat:SAPInstance", "heartbeat:db2", "heartbeat:mysql", "heartbeat:pgsql"})
 """The agents that run a single instance without promotion, unless replication is configured."""
 NOT_RUNNING: Final = 7
 NOT_INSTALLED: Final = 5
-NOT_HERE: Final = frozenset({2, 3, 4, 5})
-NOWHERE: Final = 6
+HARD_ERRORS: Final = frozenset({2, 3, 4, 5})
+NOT_CONFIGURED: Final = 6
 VALIDATE: Final = "validate-all"
 VALIDATE_TIMEOUT_S: Final = 10.0
-WRONG_VALUES: Final = frozenset({2, 6})
+INVALID_PARAMETERS: Final = frozenset({2, 6})
 """The exit codes for invalid parameters. All other errors mean that something is missing on this node."""
-WITHOUT_CHECK: Final = frozenset({None, 3})
+NOT_VALIDATED: Final = frozenset({None, 3})
 """The exit codes of a `validate-all` that timed out or is not implemented."""
-REFUSES_DEFAULTS: Final = frozenset({"heartbeat:nginx"})
+AGENTS_REJECTING_DEFAULTS: Final = frozenset({"heartbeat:nginx"})
 """The agents that reject their own defaults with exit code 2, although the service starts with them."""
 
-REPLICATION: Final = {"heartbeat:pgsql": "rep_mode", "heartbeat:mysql": "replication_user"}
+REPLICATION_PARAMETERS: Final = {"heartbeat:pgsql": "rep_mode", "heartbeat:mysql": "replication_user"}
 """The parameter that makes each of these agents expect replicas on other nodes."""
 
 MAX_REASONS: Final = 3
@@ -92,7 +92,7 @@ _REASON: Final = "ocf-exit-reason:"
 _LOG_PREFIX: Final = re.compile(r"[A-Z][a-z]{2} [ 0-9]\d \d\d:\d\d:\d\d [A-Z]+: ")
 """The timestamp and severity at the start of an agent's log line."""
 
-ONLY_PROCESSES: Final = frozenset(
+PROCESS_ONLY_AGENTS: Final = frozenset(
     f"heartbeat:{name}"
     for name in (
         *("Delay", "Dummy", "Squid", "Stateful", "anything", "apache", "asterisk", "dovecot", "kamailio", "minio"),
@@ -110,7 +110,7 @@ ADDRESS_PARAMETERS: Final = {"heartbeat:IPaddr": "ip", "heartbeat:IPaddr2": "ip"
 """The parameter that holds the address an agent adds. If the interface is down, IPaddr2 skips its stop but reports
 success."""
 ADDRESS_CHECK_MS: Final = 5_000
-NEED_NO_DISK: Final = frozenset(ADDRESS_PARAMETERS) | {
+DISKLESS_AGENTS: Final = frozenset(ADDRESS_PARAMETERS) | {
     f"heartbeat:{name}"
     for name in ("IPsrcaddr", "MailTo", "Route", "SendArp", "iface-bridge", "iface-macvlan", "iface-vlan", "symlink")
 }
@@ -139,26 +139,26 @@ class OcfAgent(SandboxedService):
     async def probe(self) -> str:
         """Return a description if the agent's probe finds the service running."""
         result = await self._probe()
-        return "its agent finds it there" if result.exit_code in RUNS else ""
+        return "its agent finds it there" if result.exit_code in RUNNING else ""
 
     @override
     async def end_found(self) -> None:
         """Call `stop`, unless the probe reports "not running" or "not installed"."""
         if (await self._probe()).exit_code not in {NOT_RUNNING, NOT_INSTALLED}:
-            require("stop", await self._call("stop"))
+            check_exit_code("stop", await self._call("stop"))
 
-    async def undo(self, *, may_use_disk: bool) -> None:
+    async def clean_up(self, *, may_use_disk: bool) -> None:
         """Call `stop` for a service whose processes were killed. Raises ResourceProblem unless it has stopped.
 
         `monitor` is no substitute: it may see only that the process is gone, while an address is still configured.
         `may_use_disk` is True if the service's files may be on a cluster-managed disk that is no longer mounted.
         """
         await self._open_sandbox()
-        require("stop", await self._call("stop"))
-        if (await self._probe()).exit_code in RUNS:
+        check_exit_code("stop", await self._call("stop"))
+        if (await self._probe()).exit_code in RUNNING:
             raise ResourceFailed("the agent still finds the service, although stop has succeeded")
         name = f"{self.provider}:{self.agent}"
-        if may_use_disk and name not in NEED_NO_DISK:
+        if may_use_disk and name not in DISKLESS_AGENTS:
             raise ResourceFailed("its stop proves nothing, because its files may have gone with a disk of the cluster")
 
     async def _probe(self) -> CallEnd:
@@ -173,8 +173,8 @@ class OcfAgent(SandboxedService):
         if self._probed is None:
             await self.terminate()
         monitor = await self._start()
-        if self._promotes and monitor.exit_code in RUNS - PRIMARY:
-            require("promote", await self._call("promote"))
+        if self._promotes and monitor.exit_code in RUNNING - PROMOTED:
+            check_exit_code("promote", await self._call("promote"))
             monitor = await self._call("monitor")
         if monitor.exit_code not in self._expected:
             raise ResourceFailed(f"{failure_text('monitor', monitor)}, although start had succeeded")
@@ -191,8 +191,8 @@ class OcfAgent(SandboxedService):
             await self._call("stop")
         self._changes_node, self._refusal = self.manifest.changes_more, None
         start = await self._call("start")
-        self._refusal = start.exit_code if start.exit_code in NOT_HERE | {NOWHERE} else None
-        require("start", start)
+        self._refusal = start.exit_code if start.exit_code in HARD_ERRORS | {NOT_CONFIGURED} else None
+        check_exit_code("start", start)
         assert self._sandbox is not None
         self._left_processes = self._sandbox.running
         monitor = await self._call("monitor")
@@ -209,7 +209,7 @@ class OcfAgent(SandboxedService):
             demote = await self._call("demote")
             if demote.exit_code not in (0, NOT_RUNNING):  # the service stops in any case
                 self.context.log(failure_text("demote", demote), level="warning")
-        require("stop", await self._call("stop"))
+        check_exit_code("stop", await self._call("stop"))
         self._changes_node = False
         await self.terminate()
 
@@ -228,7 +228,7 @@ class OcfAgent(SandboxedService):
                 # Agents validate the node and their parameters before every action. If `stop` is rejected like `start`,
                 # the agent has changed nothing.
                 if self._refusal is None or stop.exit_code != self._refusal:
-                    require("stop", stop)
+                    check_exit_code("stop", stop)
                 self._changes_node = False
             finally:
                 await super().terminate()
@@ -252,7 +252,7 @@ class OcfAgent(SandboxedService):
     @property
     def _expected(self) -> frozenset[int]:
         """The exit codes of `monitor` for a healthy service."""
-        return PRIMARY if self._promotes else RUNS
+        return PROMOTED if self._promotes else RUNNING
 
     async def _monitor(self, depth: int) -> bool:
         """Return True if the agent finds the service. Raise ResourceFailed with the reason if it does not."""
@@ -277,14 +277,14 @@ class OcfAgent(SandboxedService):
         argv = (str(agent_path(self.provider, self.agent)), action)
         timeout_ms = self._timeout_ms(action, self.context.properties)
         result = await wait_with_progress(self.context, doing, self._run(argv, environment, timeout_ms))
-        if result.exit_code not in RUNS | ({NOT_RUNNING} if is_probe or action == "stop" else set()):
+        if result.exit_code not in RUNNING | ({NOT_RUNNING} if is_probe or action == "stop" else set()):
             # The failure message has only the last lines, but the cause is often in an earlier one.
             for line in [line for line in result.output.splitlines() if line.strip()][-MAX_LOGGED_LINES:]:
                 self.context.log(f"{action}: {line}", level="warning")
         if result.exit_code is None and result.signal is None:
-            limit = f"{LIMITS[action]}={timeout_ms}" if action in LIMITS else f"{timeout_ms} ms"
+            limit = f"{TIMEOUT_PROPERTIES[action]}={timeout_ms}" if action in TIMEOUT_PROPERTIES else f"{timeout_ms} ms"
             return CallEnd(exit_code=None, output=f"{result.output}\n{_REASON}the limit is {limit}")
-        if action == "stop" and result.exit_code in RUNS | {NOT_RUNNING} and await self._keeps_address(environment):
+        if action == "stop" and result.exit_code in RUNNING | {NOT_RUNNING} and await self._keeps_address(environment):
             return CallEnd(exit_code=1, output=f"{_REASON}it reports success, but the address is still on this node")
         return result
 
@@ -304,7 +304,7 @@ class OcfAgent(SandboxedService):
     def _timeout_ms(cls, action: str, values: Mapping[str, PropertyValue]) -> int:
         """Return the timeout of an action. `promote` gets at least that of `start`, and `demote` that of `stop`."""
         like = {"promote": "start", "demote": "stop"}.get(action, action)
-        given = values.get(LIMITS.get(like, ""))
+        given = values.get(TIMEOUT_PROPERTIES.get(like, ""))
         if not isinstance(given, int):
             return cls.metadata.timeout_ms(action)
         return given if like == action else max(given, cls.metadata.timeout_ms(action))
@@ -345,8 +345,8 @@ class OcfAgent(SandboxedService):
             **(clone_meta if values.get(PROMOTE) is True else {}),
         }
         return {
-            "PATH": f"{PACEMAKER}:{os.defpath}:/usr/sbin:/sbin",
-            "HA_SBIN_DIR": str(PACEMAKER),
+            "PATH": f"{PACEMAKER_SHIMS}:{os.defpath}:/usr/sbin:/sbin",
+            "HA_SBIN_DIR": str(PACEMAKER_SHIMS),
             "OCF_ROOT": str(ocf_metadata.ROOT),
             "OCF_RA_VERSION_MAJOR": "1",
             "OCF_RA_VERSION_MINOR": "1",
@@ -355,7 +355,7 @@ class OcfAgent(SandboxedService):
             "OCF_RESOURCE_TYPE": cls.agent,
             "OCF_CHECK_LEVEL": str(depth),
             "HA_LOGFACILITY": "none",
-            **{f"OCF_RESKEY_{name}": value for name, value in parameters.items() if name not in OWN_PROPERTIES},
+            **{f"OCF_RESKEY_{name}": value for name, value in parameters.items() if name not in META_PROPERTIES},
         }
 
     @classmethod
@@ -364,7 +364,7 @@ class OcfAgent(SandboxedService):
 
         Some violations apply only to this node: if the service is not installed here, another node may have it.
         """
-        parameter = REPLICATION.get(f"{cls.provider}:{cls.agent}", "")
+        parameter = REPLICATION_PARAMETERS.get(f"{cls.provider}:{cls.agent}", "")
         if values.get(parameter) not in (None, "", "none"):
             reason = f"with {parameter}, the agent needs instances on several nodes, and Quorate would run one instance"
             return Violation(reason=reason, everywhere=True)
@@ -380,19 +380,19 @@ class OcfAgent(SandboxedService):
             return None
         exit_code = None if ended.status is None or ended.status < 0 else ended.status
         result = CallEnd(exit_code=exit_code, output=ended.output.decode(errors="replace"))
-        ignored = WITHOUT_CHECK | ({2} if f"{cls.provider}:{cls.agent}" in REFUSES_DEFAULTS else set())
-        if exit_code in RUNS | ignored:
+        ignored = NOT_VALIDATED | ({2} if f"{cls.provider}:{cls.agent}" in AGENTS_REJECTING_DEFAULTS else set())
+        if exit_code in RUNNING | ignored:
             return None
-        return Violation(reason=failure_text(VALIDATE, result), everywhere=exit_code in WRONG_VALUES)
+        return Violation(reason=failure_text(VALIDATE, result), everywhere=exit_code in INVALID_PARAMETERS)
 
 
-def require(action: str, result: CallEnd) -> None:
+def check_exit_code(action: str, result: CallEnd) -> None:
     """Raise the error that corresponds to an action's exit code. Do nothing if the action succeeded."""
-    if result.exit_code in RUNS or (action == "stop" and result.exit_code == NOT_RUNNING):
+    if result.exit_code in RUNNING or (action == "stop" and result.exit_code == NOT_RUNNING):
         return
-    if result.exit_code == NOWHERE:
+    if result.exit_code == NOT_CONFIGURED:
         raise CannotComeOnlineAnywhere(failure_text(action, result))
-    if result.exit_code in NOT_HERE:
+    if result.exit_code in HARD_ERRORS:
         raise CannotComeOnlineHere(failure_text(action, result))
     raise ResourceFailed(failure_text(action, result))
 
@@ -421,13 +421,13 @@ def _create_type(provider: str, name: str, metadata: AgentMetadata) -> type[OcfA
         description=metadata.description,
         properties=(
             *map(_property, metadata.parameters),
-            *(_limit_property(action, metadata.timeout_ms(action)) for action in LIMITS),
+            *(_timeout_property(action, metadata.timeout_ms(action)) for action in TIMEOUT_PROPERTIES),
             *_depth_property(metadata.depths),
-            *_promote_property(metadata.actions, f"{provider}:{name}" not in WITHOUT_PROMOTION),
+            *_promote_property(metadata.actions, f"{provider}:{name}" not in UNPROMOTED_AGENTS),
         ),
-        handle_kinds=("process",) if f"{provider}:{name}" in ONLY_PROCESSES else ("process", "unknown"),
-        can_be_suspended=f"{provider}:{name}" in ONLY_PROCESSES,
-        can_have_copies=f"{provider}:{name}" in ONLY_PROCESSES,
+        handle_kinds=("process",) if f"{provider}:{name}" in PROCESS_ONLY_AGENTS else ("process", "unknown"),
+        can_be_suspended=f"{provider}:{name}" in PROCESS_ONLY_AGENTS,
+        can_have_copies=f"{provider}:{name}" in PROCESS_ONLY_AGENTS,
         separate_monitor=False,
     )
     return type(
@@ -435,10 +435,10 @@ def _create_type(provider: str, name: str, metadata: AgentMetadata) -> type[OcfA
     )
 
 
-def _limit_property(action: str, proposed_ms: int) -> PropertyDefinition:
+def _timeout_property(action: str, proposed_ms: int) -> PropertyDefinition:
     """Return the timeout property of an action. Its default is the timeout that the agent advises."""
     return PropertyDefinition(
-        name=LIMITS[action],
+        name=TIMEOUT_PROPERTIES[action],
         kind=PropertyKind.INTEGER,
         unit="ms",
         default=min(max(proposed_ms, 100), MAX_TIMEOUT_MS),

@@ -48,7 +48,7 @@ class AgentMetadata(LocalValue):
 
     description: str
     parameters: tuple[Parameter, ...]
-    limits_ms: tuple[tuple[str, int], ...]
+    timeouts_ms: tuple[tuple[str, int], ...]
     """The advised timeout of each action. For `monitor`, the longest one."""
     depths: tuple[int, ...]
     """The `monitor` depths that the agent supports, from the quickest to the most thorough."""
@@ -57,7 +57,7 @@ class AgentMetadata(LocalValue):
 
     def timeout_ms(self, action: str) -> int:
         """Return the advised timeout of an action, or one minute if the agent advises none."""
-        return dict(self.limits_ms).get(action, DEFAULT_TIMEOUT_MS)
+        return dict(self.timeouts_ms).get(action, DEFAULT_TIMEOUT_MS)
 
 
 def agent_path(provider: str, name: str) -> Path:
@@ -85,8 +85,8 @@ def agent_metadata(provider: str, name: str) -> AgentMetadata:
 
 
 @functools.lru_cache(maxsize=512)
-def _read(path: Path, provider: str, size: int, changed_ns: int) -> AgentMetadata:
-    del size, changed_ns  # only part of the cache key
+def _read(path: Path, provider: str, size: int, mtime_ns: int) -> AgentMetadata:
+    del size, mtime_ns  # only part of the cache key
     environment = {"PATH": f"{os.defpath}:/usr/sbin:/sbin", "LANG": "C.UTF-8", "OCF_ROOT": str(ROOT)}
     environment |= {"OCF_RESOURCE_PROVIDER": provider, "OCF_RESOURCE_TYPE": path.name, "HA_LOGFACILITY": "none"}
     program = ChildProgram(
@@ -96,31 +96,31 @@ def _read(path: Path, provider: str, size: int, changed_ns: int) -> AgentMetadat
         output = program.run_blocking().output
     except OSError as problem:
         raise AgentUnusable(f"{path} does not describe itself: {problem}") from problem
-    return read_metadata(output, str(path))
+    return parse_metadata(output, str(path))
 
 
-def read_metadata(text: bytes, place: str) -> AgentMetadata:
-    """Parse the output of `meta-data`. Raises AgentUnusable, in which `place` names the agent."""
+def parse_metadata(text: bytes, source: str) -> AgentMetadata:
+    """Parse the output of `meta-data`. Raises AgentUnusable, in which `source` names the agent."""
     if len(text) > MAX_BYTES or b"<!ENTITY" in text:
-        raise AgentUnusable(f"the metadata of {place} are too large, or define entities")
+        raise AgentUnusable(f"the metadata of {source} are too large, or define entities")
     try:
         root = ET.fromstring(text.strip())  # noqa: S314 - entities are refused, and root has written the agent
     except (ET.ParseError, LookupError, ValueError) as problem:  # the last two come from unknown encodings
-        raise AgentUnusable(f"the metadata of {place} are not valid XML: {problem}") from problem
-    limits_ms: dict[str, int] = {}
+        raise AgentUnusable(f"the metadata of {source} are not valid XML: {problem}") from problem
+    timeouts_ms: dict[str, int] = {}
     depths = {0}
     for action in root.iter("action"):
         name = action.get("name", "")
         found = _TIME.fullmatch(action.get("timeout", ""))
         if found is not None:
-            limits_ms[name] = max(limits_ms.get(name, 0), int(found[1]) * _UNIT_MS[found[2]])
+            timeouts_ms[name] = max(timeouts_ms.get(name, 0), int(found[1]) * _UNIT_MS[found[2]])
         if name == "monitor" and action.get("role", "Started") in {"Started", "Unpromoted", "Slave"}:
             depth = action.get("depth", "0")
             depths.add(int(depth) if depth.isdecimal() else 0)
     return AgentMetadata(
         description=_text(root.find("shortdesc")) or _text(root.find("longdesc")),
         parameters=tuple(_parameter(one) for one in root.iter("parameter") if one.get("name")),
-        limits_ms=tuple(sorted(limits_ms.items())),
+        timeouts_ms=tuple(sorted(timeouts_ms.items())),
         depths=tuple(sorted(depths)),
         actions=frozenset(action.get("name", "") for action in root.iter("action")),
     )

@@ -26,16 +26,16 @@ from quorate.model.resources.agents import agent_instance
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.long_steps import wait_with_progress, within
+from quorate.resources.long_steps import wait_with_progress, with_timeout
 from quorate.resources.ocf.agent import (
-    PACEMAKER,
-    PRIMARY,
+    PACEMAKER_SHIMS,
     PROMOTE,
-    RUNS,
+    PROMOTED,
+    RUNNING,
     OcfAgent,
     agent_type,
+    check_exit_code,
     failure_text,
-    require,
 )
 from quorate.resources.ocf.metadata import AgentUnusable
 from quorate.runtime.overriding import override
@@ -44,11 +44,11 @@ from quorate.sdk.facilities import FacilityError
 from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, ResourceFailed, ResourceProblem
 
-TRIED: Final = frozenset({"heartbeat:Stateful", "heartbeat:redis"})
+TESTED_AGENTS: Final = frozenset({"heartbeat:Stateful", "heartbeat:redis"})
 """The agents that are known to work as clones with our Pacemaker shims, and that use only processes and files."""
 SHIM_TIMEOUT_MS: Final = 15_000
 """The timeout for the Pacemaker shims. They wait 10 s for a daemon that is restarting."""
-CHECK_S: Final = 10.0
+MONITOR_INTERVAL_S: Final = 10.0
 """The monitor interval of a replica that follows the primary."""
 RETRY_S: Final = 1.0
 """The monitor interval of a replica that does not follow a primary yet."""
@@ -62,7 +62,7 @@ EMPTY_LIST: Final = " "
 """What Pacemaker passes for an empty list. Agents compare against this string."""
 
 
-class Followed(Value, frozen=True, kw_only=True):
+class FollowHistory(Value, frozen=True, kw_only=True):
     """Until when each node's replica followed a primary. The group's owner stores this in the cluster database."""
 
     until: dict[str, tuple[int, int]] = {}
@@ -83,8 +83,8 @@ class OcfReplica(OcfAgent, ReplicatedType):
         self._score: int | None = None
         self._roles = CloneRoles()
         self._roles_until_s = 0.0
-        self._followed = Followed()
-        self._watch: asyncio.Task[None] | None = None
+        self._followed = FollowHistory()
+        self._monitor_task: asyncio.Task[None] | None = None
 
     @override
     async def probe(self) -> str:
@@ -105,18 +105,18 @@ class OcfReplica(OcfAgent, ReplicatedType):
     @override
     async def stand_by(self, primary: Replica | None) -> None:
         """Start the replica. Once the primary runs, call the agent's `notify` so that the replica follows it."""
-        if self._watch is not None and not self._watch.done() and primary == self._primary:
+        if self._monitor_task is not None and not self._monitor_task.done() and primary == self._primary:
             return
         await self._stop_monitor()
         await self._start_standby()
         self._primary = primary
-        self._watch = start_supervised(f"watch {self.context.resource_id}", self._keep_watch)
+        self._monitor_task = start_supervised(f"watch {self.context.resource_id}", self._monitor_loop)
 
     @override
     async def rebuild(self, primary: Replica) -> None:
         """Follow the primary, and wait until the agent permits a promotion of this replica."""
         await self.stand_by(primary)
-        following = within(FOLLOW_TIMEOUT_S, self._follows.wait())
+        following = with_timeout(FOLLOW_TIMEOUT_S, self._follows.wait())
         try:
             await wait_with_progress(self.context, "waiting until the replica follows the primary", following)
         except TimeoutError:
@@ -129,7 +129,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         await self._start_standby()
         self._roles, self._primary = CloneRoles(), None
         await self._check_standby()
-        self._watch = start_supervised(f"watch {self.context.resource_id}", self._keep_watch)
+        self._monitor_task = start_supervised(f"watch {self.context.resource_id}", self._monitor_loop)
 
     @override
     async def fits(self) -> bool:
@@ -139,7 +139,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
     @override
     async def position(self) -> ReplicaPosition | None:
         """Return until when the replica has followed a primary, and its promotion score."""
-        if self._watch is None and not self._is_primary:
+        if self._monitor_task is None and not self._is_primary:
             await self._read_followed()  # before the first start, no replica has followed a primary
             return None if self._followed.until else ReplicaPosition(self.context.resource_id, (0, 0))
         until = self._followed.until.get(self.context.node, (0, 0))
@@ -155,20 +155,20 @@ class OcfReplica(OcfAgent, ReplicatedType):
             await self.offline()
         if self._sandbox is None:
             try:
-                require("monitor", await self._start())
+                check_exit_code("monitor", await self._start())
             except BaseException:
                 await super().terminate()
                 raise
             self._left_processes = False  # the monitor task notices if a replica exits
 
-    async def _keep_watch(self) -> None:
+    async def _monitor_loop(self) -> None:
         """Monitor the replica in a loop, and make it follow the primary as soon as there is one."""
         reported = ""
         while True:
             try:
                 if self._primary is None or self._follows.is_set():
                     await self._check_standby()
-                elif await self._meet_primary(self._primary.node):
+                elif await self._notify_promotion(self._primary.node):
                     await self._check_standby()
                     if self._may_be_promoted:
                         self._follows.set()
@@ -179,15 +179,15 @@ class OcfReplica(OcfAgent, ReplicatedType):
                     reported = str(problem)
                     self.context.log(f"the replica does not stand by: {reported}", level="warning")
             is_settled = self._may_be_promoted and (self._primary is None or self._follows.is_set())
-            await asyncio.sleep(CHECK_S if is_settled else RETRY_S)
+            await asyncio.sleep(MONITOR_INTERVAL_S if is_settled else RETRY_S)
 
-    async def _meet_primary(self, node: str) -> bool:
+    async def _notify_promotion(self, node: str) -> bool:
         """Notify the agent of the new primary. Return False if `node` is not promoted yet."""
         self._roles = await self._query_roles()
         if self._roles.primary != node:
             return False
         if "notify" in self.metadata.actions:
-            require("notify", await self._call("notify"))
+            check_exit_code("notify", await self._call("notify"))
         return True
 
     @property
@@ -199,9 +199,9 @@ class OcfReplica(OcfAgent, ReplicatedType):
         if self._sandbox is None:
             await self._start_standby()
         monitor = await self._call("monitor")
-        if monitor.exit_code in PRIMARY:
-            require("demote", await self._call("demote"))
-        elif monitor.exit_code not in RUNS:
+        if monitor.exit_code in PROMOTED:
+            check_exit_code("demote", await self._call("demote"))
+        elif monitor.exit_code not in RUNNING:
             self._follows.clear()
             await super().terminate()  # the next check starts it again
             raise ResourceFailed(failure_text("monitor", monitor))
@@ -209,7 +209,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
         await self._read_followed()
 
     async def _stop_monitor(self) -> None:
-        watch, self._watch = self._watch, None
+        watch, self._monitor_task = self._monitor_task, None
         self._follows.clear()
         if watch is not None:
             watch.cancel()
@@ -225,7 +225,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
             raise CannotComeOnlineAnywhere("the cluster has not chosen this replica as primary")
         await self._stop_monitor()
         await self._start_standby()
-        require("promote", await self._call("promote"))
+        check_exit_code("promote", await self._call("promote"))
         self._is_primary, self._primary = True, None
         self._roles, self._roles_until_s = CloneRoles(primary=self.context.node), 0.0
         await self._monitor(0)
@@ -273,12 +273,12 @@ class OcfReplica(OcfAgent, ReplicatedType):
     async def _read_followed(self) -> None:
         stored = await self.context.stored_values.read(self._key)
         try:
-            self._followed = decode(stored, Followed, self._key) if stored is not None else Followed()
+            self._followed = decode(stored, FollowHistory, self._key) if stored is not None else FollowHistory()
         except CorruptData as problem:
             raise ResourceFailed(str(problem)) from problem
 
     async def _write_followed(self, nodes: tuple[str, ...], until: tuple[int, int]) -> None:
-        followed = Followed(until={**self._followed.until, **dict.fromkeys(nodes, until)})
+        followed = FollowHistory(until={**self._followed.until, **dict.fromkeys(nodes, until)})
         await self.context.stored_values.write(self._key, encode(followed))
         self._followed = followed
 
@@ -288,7 +288,9 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     async def _query_roles(self) -> CloneRoles:
         """Query `crm_mon` for the nodes on which the clone instances run."""
-        result = await self._run((str(PACEMAKER / "crm_mon"),), await self._environment("monitor", 0), SHIM_TIMEOUT_MS)
+        result = await self._run(
+            (str(PACEMAKER_SHIMS / "crm_mon"),), await self._environment("monitor", 0), SHIM_TIMEOUT_MS
+        )
         try:
             return _parse_roles(result.output, agent_instance(self.context.resource_id))
         except ET.ParseError:
@@ -296,7 +298,7 @@ class OcfReplica(OcfAgent, ReplicatedType):
 
     async def _query_score(self) -> int | None:
         """Return the promotion score that the agent has set for this node. Return None if there is none."""
-        argv = (str(PACEMAKER / "crm_master"), "-l", "reboot", "-G", "-q")
+        argv = (str(PACEMAKER_SHIMS / "crm_master"), "-l", "reboot", "-G", "-q")
         result = await self._run(argv, await self._environment("monitor", 0), SHIM_TIMEOUT_MS)
         text = result.output.strip()
         if result.exit_code != 0:
@@ -331,7 +333,7 @@ def _create_type(name: str, single: type[OcfAgent]) -> type[OcfReplica]:
         raise AgentUnusable(
             f"the agent {name} cannot promote a replica; use the type ocf:{name}, which has one instance"
         )
-    if name not in TRIED:
+    if name not in TESTED_AGENTS:
         better = (
             "postgresql, which loses no commit" if name == "heartbeat:pgsql" else f"ocf:{name}, which has one instance"
         )

@@ -15,28 +15,28 @@ from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.resources.postgresql.folders import Directories
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.server import Server
-from quorate.resources.postgresql.setting import LoadedSetting
-from quorate.resources.postgresql.statements import PENDING
-from quorate.resources.postgresql.tls import START_SETTINGS
-from quorate.resources.postgresql.trial import fault_in, static_errors, trial_program
+from quorate.resources.postgresql.setting import LiveConfig
+from quorate.resources.postgresql.statements import PENDING_RESTART
+from quorate.resources.postgresql.tls import RESTART_SETTINGS
+from quorate.resources.postgresql.trial import dry_run_command, parse_dry_run, static_errors
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 
-AT_START: Final = ("data_folder", "program_folder", "user", "port", "logical_replication")
+RESTART_PROPERTIES: Final = ("data_folder", "program_folder", "user", "port", "logical_replication")
 """The properties that need a restart, although PostgreSQL does not flag them as `pending_restart`."""
-NEW_PROGRAMS: Final = "the newly installed PostgreSQL"
+NEW_BINARIES: Final = "the newly installed PostgreSQL"
 RETRY_S: Final = 10.0
 """The delay before rejected values are tried again. A missing file may have been added."""
-LOOK_S: Final = 5.0
+POLL_INTERVAL_S: Final = 5.0
 """The polling interval for changes made outside the cluster: ALTER SYSTEM and package upgrades."""
-NOTE_TIMEOUT_S: Final = 2.0
+STATE_TIMEOUT_S: Final = 2.0
 
 
 _ForStart = tuple[list[str], list[str]]
 
 
-class _Note(Value, frozen=True, kw_only=True):
-    """The state of `Changes` that must survive a reboot."""
+class _SavedState(Value, frozen=True, kw_only=True):
+    """The state of `Reconfigurer` that must survive a reboot."""
 
     started: _ForStart | None = None
     working: Settings | None = None
@@ -49,22 +49,24 @@ def _for_start(settings: Settings) -> _ForStart:
     return settings.settings, settings.preload
 
 
-def while_running(running: Settings, wanted: Settings) -> tuple[Settings, tuple[str, ...]]:
+def split_reloadable(running: Settings, wanted: Settings) -> tuple[Settings, tuple[str, ...]]:
     """Return the properties that can be applied by a reload, and the names of the changes that need a restart."""
-    old, new = ({k: v for k, v in one.given.items() if k.lower() in START_SETTINGS} for one in (running, wanted))
+    old, new = ({k: v for k, v in one.parameters.items() if k.lower() in RESTART_SETTINGS} for one in (running, wanted))
     entries = wanted.settings
     if old != new:
-        entries = [f"{name}={value}" for name, value in (wanted.given | old).items() if name not in new.keys() - old]
-    possible = replace(wanted, settings=entries, **{name: getattr(running, name) for name in AT_START})
-    names = [name for name in AT_START if getattr(running, name) != getattr(wanted, name)]
+        entries = [
+            f"{name}={value}" for name, value in (wanted.parameters | old).items() if name not in new.keys() - old
+        ]
+    possible = replace(wanted, settings=entries, **{name: getattr(running, name) for name in RESTART_PROPERTIES})
+    names = [name for name in RESTART_PROPERTIES if getattr(running, name) != getattr(wanted, name)]
     return possible, (*names, *(name for name in old.keys() | new if old.get(name) != new.get(name)))
 
 
-class Changes:
+class Reconfigurer:
     """Applies changed properties to one server. `file` returns the file for the last known good settings."""
 
     def __init__(
-        self, directories: Directories, server: Server, setting: LoadedSetting, file: Callable[[], Path | None]
+        self, directories: Directories, server: Server, setting: LiveConfig, file: Callable[[], Path | None]
     ) -> None:
         self.problem = ""
         """Why the server does not use the current properties, or "" if they are valid."""
@@ -81,8 +83,8 @@ class Changes:
         self._tried: Settings | None = None
         self._due_s = 0.0
         self._program: object = None
-        self._file, self._noted = file, _Note()
-        self._disk = DiskWork("the disk of the node", NOTE_TIMEOUT_S)
+        self._file, self._saved = file, _SavedState()
+        self._disk = DiskWork("the disk of the node", STATE_TIMEOUT_S)
 
     async def before_start(self, wanted: Settings) -> Settings:
         """Return the properties to start with: the desired ones, or the last known good ones if those were rejected.
@@ -90,33 +92,33 @@ class Changes:
         If the last start failed with new settings, fall back to those of the last successful start.
         """
         if self._working is None:
-            await self._read_note()
+            await self._load_state()
         if self._working is None or not self.problem or wanted != self._tried:
             self._working, self.problem = wanted, ""
-        self.pending, self._tried, self._due_s, self.start_fault = (), wanted, running_time_s() + LOOK_S, ""
+        self.pending, self._tried, self._due_s, self.start_fault = (), wanted, running_time_s() + POLL_INTERVAL_S, ""
         last, new = self._starting, _for_start(self._working)
         if self._server.start_result == "answered":
             self._started = last
         elif self._server.start_result == "ended" and self._started is not None and last == new != self._started:
             self._working, self._due_s = replace(self._working, settings=self._started[0], preload=self._started[1]), 0
-            reason = await self._server.why_not_started()
+            reason = await self._server.startup_error()
             self.start_fault = (
                 f"it runs with its previous settings, because it does not start with the new ones: {reason}"
             )
         self._starting, self._server.start_result = _for_start(self._working), ""
-        await self.look_at_programs(self._working)
+        await self.record_binaries(self._working)
         return self._working
 
-    async def look_at_programs(self, settings: Settings) -> None:
+    async def record_binaries(self, settings: Settings) -> None:
         """Record which binaries the server will start with."""
-        await self._directories.look(settings)
-        self._program = await self._directories.program_identity()
+        await self._directories.inspect(settings)
+        self._program = await self._directories.binary_identity()
 
     async def step(self, wanted: Settings) -> None:
         """Apply any changes to the running server. Raise QueryFailed or ResourceFailed."""
         if self._server.start_result == "answered":
             self._started = self._starting
-        await self._write_note()
+        await self._save_state()
         if wanted == self._tried and running_time_s() < self._due_s:
             return
         if self._tried is not None and _for_start(wanted) != _for_start(self._tried):
@@ -125,40 +127,40 @@ class Changes:
             await self._load(wanted)
         else:
             self.problem = ""
-        self._tried, self._due_s = wanted, running_time_s() + (RETRY_S if self.problem else LOOK_S)
-        names = {name for (name,) in await self._server.query(PENDING)}
-        names.update(while_running(self._server.settings, self._working or wanted)[1])
-        is_replaced = await self._directories.program_identity() != self._program
-        self.pending = (*sorted(names), *(NEW_PROGRAMS,) * is_replaced)
+        self._tried, self._due_s = wanted, running_time_s() + (RETRY_S if self.problem else POLL_INTERVAL_S)
+        names = {name for (name,) in await self._server.query(PENDING_RESTART)}
+        names.update(split_reloadable(self._server.settings, self._working or wanted)[1])
+        is_replaced = await self._directories.binary_identity() != self._program
+        self.pending = (*sorted(names), *(NEW_BINARIES,) * is_replaced)
 
-    async def _read_note(self) -> None:
+    async def _load_state(self) -> None:
         if (file := self._file()) is not None:
             with contextlib.suppress(OSError, CorruptData, DiskNotResponding):
-                note = self._noted = decode(await self._disk.run(file.read_bytes), _Note)
-                self._started, self._working, self._tried = note.started, note.working, note.refused
-                self.problem = note.problem
+                state = self._saved = decode(await self._disk.run(file.read_bytes), _SavedState)
+                self._started, self._working, self._tried = state.started, state.working, state.refused
+                self.problem = state.problem
 
-    async def _write_note(self) -> None:
+    async def _save_state(self) -> None:
         """Persist the state if it has changed. A failure must not stop the server."""
-        note, file = _Note(started=self._started), self._file()
+        state, file = _SavedState(started=self._started), self._file()
         if self.problem:
-            note = replace(note, working=self._working, refused=self._tried, problem=self.problem)
+            state = replace(state, working=self._working, refused=self._tried, problem=self.problem)
 
         def write() -> None:
             with locate_file(str(file), create_parents=True) as place:
-                write_file(place.directory, place.name, encode(note))
+                write_file(place.directory, place.name, encode(state))
 
-        if file is not None and note != self._noted:
-            self._noted = note
+        if file is not None and state != self._saved:
+            self._saved = state
             with contextlib.suppress(OSError, DiskNotResponding):
                 await self._disk.run(write)
 
     async def _load(self, wanted: Settings) -> None:
         tried = replace(wanted, data_folder=self._server.settings.data_folder)
-        argv, environment = trial_program(tried, Path(self._server.program))
-        fault = static_errors(tried) or fault_in((await self._server.run(*argv, environment=environment)).output)
+        argv, environment = dry_run_command(tried, Path(self._server.binary))
+        fault = static_errors(tried) or parse_dry_run((await self._server.run(*argv, environment=environment)).output)
         self.problem = fault and f"it keeps its previous settings, because PostgreSQL refuses the new ones: {fault}"
         if not fault:
-            self._server.settings, _ = while_running(self._server.settings, wanted)
+            self._server.settings, _ = split_reloadable(self._server.settings, wanted)
             await self._setting.load_properties()
             self._working = wanted

@@ -13,15 +13,22 @@ from typing import Final
 from quorate.model.base import LocalValue
 from quorate.resources.postgresql.backup_properties import archive_settings
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.own_settings import FIXED, LOCAL_SESSION, RECEIVER_SESSION, SESSION
-from quorate.resources.postgresql.tls import CERTIFICATE, METHODS, RECEIVER_CERTIFICATE, Login, Proof, client_values
+from quorate.resources.postgresql.own_settings import FIXED_SETTINGS, LOCAL_SESSION, RECEIVER_SESSION, SESSION_SETTINGS
+from quorate.resources.postgresql.tls import (
+    CERTIFICATE_FILE,
+    HBA_METHODS,
+    RECEIVER_CERTIFICATE_FILE,
+    AuthMethod,
+    Login,
+    client_values,
+)
 from quorate.sdk.replicated_type import Replica
 
-ROLE: Final = "quorate_replication"
+REPLICATION_ROLE: Final = "quorate_replication"
 """The database role with which replicas connect to the primary."""
-COPY_SESSION: Final = "quorate-copy"
+COPY_APPLICATION_NAME: Final = "quorate-copy"
 """The `application_name` of connections that copy data. It is not a valid node name."""
-NAME_PREFIX: Final = "quorate:"
+STANDBY_NAME_PREFIX: Final = "quorate:"
 """The prefix of a standby's `application_name`. No node name can start with it.
 
 PostgreSQL identifies a synchronous standby by this name alone, and backup tools are often named after a node."""
@@ -32,17 +39,17 @@ SLOT_PREFIX: Final = "quorate_"
 
 SOCKET_DIRECTORY: Final = "socket"
 """The only subdirectory in which the server's user can create files."""
-MAIN: Final = "postgresql.conf"
-REPLICATION: Final = "replication.conf"
-ACCESS: Final = "access.conf"
-USER_NAMES: Final = "user_names.conf"
-OWN_NAMES: Final = "quorate"
-"""The map in `USER_NAMES` of the OS users that may log in as the database superuser."""
-PASSWORD: Final = "password"  # noqa: S105 - the name of a file
+MAIN_CONF: Final = "postgresql.conf"
+REPLICATION_CONF: Final = "replication.conf"
+HBA_CONF: Final = "access.conf"
+IDENT_CONF: Final = "user_names.conf"
+IDENT_MAP: Final = "quorate"
+"""The map in `IDENT_CONF` of the OS users that may log in as the database superuser."""
+PASSFILE: Final = "password"  # noqa: S105 - the name of a file
 
-CHANGING: Final = ("quorate.setting", "synchronous_standby_names", "primary_conninfo")
-"""The parameters in the file `REPLICATION`."""
-NOBODY: Final = '"no standby"'
+REPLICATION_PARAMETERS: Final = ("quorate.setting", "synchronous_standby_names", "primary_conninfo")
+"""The parameters in the file `REPLICATION_CONF`."""
+NO_STANDBY: Final = '"no standby"'
 """A value of `synchronous_standby_names` that blocks all commits, because no node can have this name."""
 
 _DEFAULTS: Final = {
@@ -60,11 +67,11 @@ _KEEPALIVE: Final = {"keepalives_idle": "30", "keepalives_interval": "10", "keep
 """Aborts a copy whose source is unreachable for two minutes. By default, TCP waits two hours."""
 
 
-class ReplicationSetting(LocalValue, kw_only=True):
+class ReplicationConfig(LocalValue, kw_only=True):
     """The replication configuration that changes at run time. A session recognizes each version by `number`."""
 
     number: int = 0
-    acknowledged_by: str = NOBODY
+    sync_standby_names: str = NO_STANDBY
     """The value of `synchronous_standby_names`."""
     primary: Replica | None = None
     login: Login | None = None
@@ -72,16 +79,16 @@ class ReplicationSetting(LocalValue, kw_only=True):
     admits_clients: bool = False
     syncs_slots: bool = False
     """True if the replica has a slot on `primary`, and synchronizes its logical slots."""
-    slots_of_members: tuple[str, ...] = ()
+    standby_slots: tuple[str, ...] = ()
     """The value of `synchronized_standby_slots`: the slots that must have a change before a subscriber gets it."""
 
 
 def standby_name(node: str) -> str:
     """Return the `application_name` with which a node's standby streams WAL."""
-    return name if len(name := NAME_PREFIX + node) <= _NAME_BYTES else node
+    return name if len(name := STANDBY_NAME_PREFIX + node) <= _NAME_BYTES else node
 
 
-def acknowledged_by(standbys: tuple[str, ...], num_sync: int) -> str:
+def sync_standby_names(standbys: tuple[str, ...], num_sync: int) -> str:
     """Return the value of `synchronous_standby_names` that makes each commit wait for `num_sync` of these standbys."""
     if num_sync == 0:
         return ""
@@ -98,27 +105,27 @@ def slot_name(node: str) -> str:
 def fixed_values(settings: Settings, *, syncs_slots: bool) -> dict[str, str]:
     """Return the settings for the server's command line, where ALTER SYSTEM cannot override them."""
     level = {"wal_level": "logical" if settings.logical_replication else "replica"}
-    return FIXED | level | ({"hot_standby_feedback": "on"} if syncs_slots else {})
+    return FIXED_SETTINGS | level | ({"hot_standby_feedback": "on"} if syncs_slots else {})
 
 
-def main_file(settings: Settings, directory: str, log_disk_bytes: int, version: str) -> str:
+def main_file(settings: Settings, directory: str, wal_disk_bytes: int, version: str) -> str:
     """Return the contents of `postgresql.conf`. `directory` is the configuration directory."""
     values = {
         **_DEFAULTS,
-        "max_slot_wal_keep_size": f"{min(log_disk_bytes // 4 >> 20, 1 << 30)}MB",  # a stale slot must not fill the disk
+        "max_slot_wal_keep_size": f"{min(wal_disk_bytes // 4 >> 20, 1 << 30)}MB",  # a stale slot must not fill the disk
         **({"allow_alter_system": "off"} if version >= "17" else {}),  # it could empty synchronous_standby_names
-        **archive_settings(settings.backup_options, settings.given, directory),
-        **settings.given,
+        **archive_settings(settings.backup_options, settings.parameters, directory),
+        **settings.parameters,
         **fixed_values(settings, syncs_slots=False),
-        "quorate.name_prefix": NAME_PREFIX,  # without it, standbys of versions 1.0 and 1.1 use their bare node names
-        "hba_file": f"{directory}/{ACCESS}",
-        "ident_file": f"{directory}/{USER_NAMES}",
+        "quorate.name_prefix": STANDBY_NAME_PREFIX,  # without it, standbys of versions 1.0 and 1.1 use their bare node names
+        "hba_file": f"{directory}/{HBA_CONF}",
+        "ident_file": f"{directory}/{IDENT_CONF}",
         "unix_socket_directories": f"{directory}/{SOCKET_DIRECTORY}",
         "listen_addresses": ", ".join(settings.listen_addresses),
         "port": str(settings.port),
         "shared_preload_libraries": ", ".join(settings.preload),
     }
-    return f"{setting_lines(values)}include '{REPLICATION}'\n"
+    return f"{setting_lines(values)}include '{REPLICATION_CONF}'\n"
 
 
 def setting_lines(values: Mapping[str, str]) -> str:
@@ -126,79 +133,84 @@ def setting_lines(values: Mapping[str, str]) -> str:
     return "".join(f"{name} = {_quoted(value)}\n" for name, value in values.items())
 
 
-def replication_file(setting: ReplicationSetting, settings: Settings, directory: str, node: str) -> str:
+def replication_file(setting: ReplicationConfig, settings: Settings, directory: str, node: str) -> str:
     """Return the contents of the file with the settings that change at run time."""
-    values = dict(zip(CHANGING, replication_values(setting, settings, directory, node), strict=True))
+    values = dict(zip(REPLICATION_PARAMETERS, replication_values(setting, settings, directory, node), strict=True))
     if setting.syncs_slots and setting.primary is not None:
         values |= {"primary_slot_name": slot_name(node), "sync_replication_slots": "on"}
-    if setting.slots_of_members:
-        values["synchronized_standby_slots"] = ", ".join(setting.slots_of_members)
+    if setting.standby_slots:
+        values["synchronized_standby_slots"] = ", ".join(setting.standby_slots)
     return setting_lines(values)
 
 
-def replication_values(setting: ReplicationSetting, settings: Settings, directory: str, node: str) -> tuple[str, ...]:
-    """Return the value of each parameter in `CHANGING`."""
+def replication_values(setting: ReplicationConfig, settings: Settings, directory: str, node: str) -> tuple[str, ...]:
+    """Return the value of each parameter in `REPLICATION_PARAMETERS`."""
     primary, login = setting.primary, setting.login
     name = standby_name(node)
-    source = _receiver_connection(primary, login, settings, directory, name) if primary and login else ""
-    return str(setting.number), setting.acknowledged_by, source
+    source = _receiver_conninfo(primary, login, settings, directory, name) if primary and login else ""
+    return str(setting.number), setting.sync_standby_names, source
 
 
-def access_file(settings: Settings, proof: Proof, *, admits_clients: bool) -> str:
+def hba_file(settings: Settings, auth_method: AuthMethod, *, admits_clients: bool) -> str:
     """Return the contents of `pg_hba.conf`. Without `admits_clients`, only the resource and replicas can log in."""
-    kind, method = METHODS[proof]
+    kind, method = HBA_METHODS[auth_method]
     lines = [
-        f"local all {settings.user} peer map={OWN_NAMES}",
-        f"{kind} replication,postgres {ROLE} all {method}",
-        f"host replication,all {ROLE} all reject",  # `all` alone does not include replication
+        f"local all {settings.user} peer map={IDENT_MAP}",
+        f"{kind} replication,postgres {REPLICATION_ROLE} all {method}",
+        f"host replication,all {REPLICATION_ROLE} all reject",  # `all` alone does not include replication
     ]
     if admits_clients:
         lines += ["local all all peer", "local replication all peer", *settings.access]
     return "\n".join((*lines, ""))
 
 
-def user_names_file(settings: Settings) -> str:
+def ident_file(settings: Settings) -> str:
     """Return the contents of `pg_ident.conf`. The resource host runs as root, and logs in as the superuser."""
-    own = (f"{OWN_NAMES} {user} {settings.user}" for user in sorted({"root", settings.user}))
+    own = (f"{IDENT_MAP} {user} {settings.user}" for user in sorted({"root", settings.user}))
     return "".join(f"{line}\n" for line in (*own, *settings.ident))
 
 
 def password_file(password: str) -> str:
     """Return the contents of the `passfile` with the replication password."""
-    return f"*:*:*:{ROLE}:{password}\n"
+    return f"*:*:*:{REPLICATION_ROLE}:{password}\n"
 
 
-def connection(primary: Replica, login: Login, settings: Settings, directory: str, *, password: str = "") -> str:
+def remote_conninfo(primary: Replica, login: Login, settings: Settings, directory: str, *, password: str = "") -> str:
     """Return the conninfo string with which a program queries another replica or copies its data.
 
     Every user can see a program's arguments. So pass a program's password in PGPASSWORD, not in `password`.
     """
-    own = {"application_name": COPY_SESSION, **_KEEPALIVE, **({"password": password} if password else {})}
-    return _connection(
-        _place(primary, settings, directory) | client_values(login, directory, CERTIFICATE) | own, SESSION
+    own = {"application_name": COPY_APPLICATION_NAME, **_KEEPALIVE, **({"password": password} if password else {})}
+    return _conninfo(
+        _primary_parameters(primary, settings, directory) | client_values(login, directory, CERTIFICATE_FILE) | own,
+        SESSION_SETTINGS,
     )
 
 
-def _receiver_connection(primary: Replica, login: Login, settings: Settings, directory: str, name: str) -> str:
+def _receiver_conninfo(primary: Replica, login: Login, settings: Settings, directory: str, name: str) -> str:
     # The issuer is included only to change this string. That makes the WAL receiver reconnect before its previous
     # certificate is rejected.
     own = {"application_name": name, "fallback_application_name": login.issuer}
-    values = _place(primary, settings, directory) | client_values(login, directory, RECEIVER_CERTIFICATE) | own
-    return _connection(values, RECEIVER_SESSION)
+    values = (
+        _primary_parameters(primary, settings, directory)
+        | client_values(login, directory, RECEIVER_CERTIFICATE_FILE)
+        | own
+    )
+    return _conninfo(values, RECEIVER_SESSION)
 
 
-def _place(primary: Replica, settings: Settings, directory: str) -> dict[str, str]:
+def _primary_parameters(primary: Replica, settings: Settings, directory: str) -> dict[str, str]:
     return {
         "host": primary.address,
         "port": str(settings.port),
-        "user": ROLE,
+        "user": REPLICATION_ROLE,
         "dbname": "postgres",
-        "passfile": f"{directory}/{PASSWORD}",
+        "passfile": f"{directory}/{PASSFILE}",
         "connect_timeout": "5",
     }
 
 
-def local_connection(settings: Settings, directory: str) -> str:
+def local_conninfo(settings: Settings, directory: str) -> str:
     """Return the conninfo string with which the resource connects to its own server as the superuser."""
     values = {
         "host": f"{directory}/{SOCKET_DIRECTORY}",
@@ -208,10 +220,10 @@ def local_connection(settings: Settings, directory: str) -> str:
         "requirepeer": settings.user,  # this user could symlink the socket to a server that trusts root
         "password": "none",  # otherwise libpq sends a password from root's .pgpass to any server that requests one
     }
-    return _connection(values, LOCAL_SESSION)
+    return _conninfo(values, LOCAL_SESSION)
 
 
-def _connection(values: Mapping[str, str], session: Mapping[str, str]) -> str:
+def _conninfo(values: Mapping[str, str], session: Mapping[str, str]) -> str:
     options = " ".join("--{}={}".format(name, value.replace(" ", "\\ ")) for name, value in session.items())
     return " ".join(
         "{}='{}'".format(key, value.replace("\\", "\\\\").replace("'", "\\'"))

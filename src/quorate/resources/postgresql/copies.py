@@ -8,14 +8,14 @@ from collections.abc import Awaitable, Callable, Iterator
 from typing import Final
 
 from quorate.model.amounts import format_size
-from quorate.resources.existing_data import another_database
+from quorate.resources.existing_data import foreign_database_error
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.postgresql.configuration import MAIN, connection, slot_name
+from quorate.resources.postgresql.configuration import MAIN_CONF, remote_conninfo, slot_name
 from quorate.resources.postgresql.folders import Directories
 from quorate.resources.postgresql.logins import Logins
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.positions import PRIMARY_QUERY, PrimaryState, read_primary
-from quorate.resources.postgresql.server import STANDBY_MARK, Server
+from quorate.resources.postgresql.positions import PRIMARY_QUERY, PrimaryState, parse_primary_state
+from quorate.resources.postgresql.server import STANDBY_MARKER, Server
 from quorate.resources.postgresql.session import QueryFailed, QueryRefused, Row, Session
 from quorate.resources.postgresql.slots import FAILOVER_SLOTS, create_slot
 from quorate.resources.postgresql.statements import AWAIT_PROMOTION, BASE_BACKUP_PROGRESS, IS_PRIMARY, TABLESPACES
@@ -29,15 +29,15 @@ from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
 COPY_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
 QUERY_TIMEOUT_S: Final = 1.0
 """The timeout for a query to the primary. It is short because the cluster may want to seal this replica."""
-FIRST_PAUSE_S: Final = 1.0
-LONGEST_PAUSE_S: Final = 300.0
+MIN_BACKOFF_S: Final = 1.0
+MAX_BACKOFF_S: Final = 300.0
 """The backoff after a failed rebuild doubles up to this value. Each attempt costs the primary a checkpoint."""
-PROGRESS_S: Final = 2.0
+PROGRESS_INTERVAL_S: Final = 2.0
 """The polling interval for the progress of a base backup."""
-EMPTY: Final = read_script(__file__, "empty")
+EMPTY_DIRECTORIES: Final = read_script(__file__, "empty")
 CREATE_TABLESPACES: Final = read_script(__file__, "make-tablespaces")
 REMOVE_FILES: Final = read_script(__file__, "remove-files")
-RECOVER: Final = read_script(__file__, "recover", MAIN=MAIN)
+RECOVER: Final = read_script(__file__, "recover", MAIN=MAIN_CONF)
 
 
 class Rebuilder:
@@ -46,7 +46,7 @@ class Rebuilder:
     def __init__(self, context: Context, directories: Directories, server: Server, logins: Logins) -> None:
         self.refusal = ""
         """Why the primary rejected the last query. Empty if it responded, or if it is not running."""
-        self.silence = ""
+        self.query_error = ""
         """Why the last query to the primary got no result, for any reason. Empty if it got one."""
         self.progress = ""
         """The current step and progress of a running rebuild."""
@@ -64,14 +64,14 @@ class Rebuilder:
             rows = await self._query(primary, AWAIT_PROMOTION, *slot, PRIMARY_QUERY, timeout_s=QUERY_TIMEOUT_S)
         except QueryFailed as problem:
             place = f"{primary.node} ({primary.address}, port {self._server.settings.port})"
-            self.silence = f"it cannot reach the primary on {place}: {problem}"
+            self.query_error = f"it cannot reach the primary on {place}: {problem}"
             is_refused = isinstance(problem, QueryRefused)
             self.refusal = (
                 f"this replica cannot log in to the primary on {primary.node}: {problem}" if is_refused else ""
             )
             return None
-        self.refusal, self.silence = "", "" if rows else f"the server on {primary.node} is no primary"
-        return read_primary(rows)
+        self.refusal, self.query_error = "", "" if rows else f"the server on {primary.node} is no primary"
+        return parse_primary_state(rows)
 
     async def responds_at(self, primary: Replica, wanted: Settings) -> bool:
         """Return True if the primary responds on the port in `wanted`."""
@@ -103,18 +103,18 @@ class Rebuilder:
         rows = list[Row]()
         try:
             async with asyncio.timeout(timeout_s):
-                with contextlib.closing(await self._log_in(primary, settings or self._server.settings)) as session:
+                with contextlib.closing(await self._connect(primary, settings or self._server.settings)) as session:
                     for statement in statements:
                         rows += await session.execute(statement)
         except TimeoutError:
             raise QueryFailed(f"no response within {timeout_s:g} s") from None
         return rows
 
-    async def _log_in(self, primary: Replica, settings: Settings) -> Session:
+    async def _connect(self, primary: Replica, settings: Settings) -> Session:
         """Try each candidate login. If all are rejected, raise the error of the most likely one."""
         refusals = list[QueryRefused]()
-        for login in self._logins.possible:
-            source = connection(primary, login, settings, str(self._directories.run), password=login.password)
+        for login in self._logins.candidates:
+            source = remote_conninfo(primary, login, settings, str(self._directories.run), password=login.password)
             try:
                 session = await Session.open(f"{source} replication=database")  # clients cannot exhaust such sessions
             except QueryRefused as refusal:
@@ -126,32 +126,32 @@ class Rebuilder:
 
     async def check(self, primary: Replica) -> list[str]:
         """Raise ResourceProblem if a rebuild is impossible, at no cost to the primary. Return its tablespaces."""
-        found = await self._directories.look(self._server.settings)
+        found = await self._directories.inspect(self._server.settings)
         if found.usable or found.has_diverged:
             await self._require_same_database(primary)
         if await self.query_state(primary) is None:  # the response says which application_name the standby must use
-            raise ResourceFailed(self.refusal or self.silence)
+            raise ResourceFailed(self.refusal or self.query_error)
         try:
             tablespaces = [
                 directory for (directory,) in await self._query(primary, TABLESPACES, timeout_s=QUERY_TIMEOUT_S)
             ]
         except QueryFailed as problem:
             raise ResourceFailed(f"the primary does not respond: {problem}") from problem
-        await self._directories.replaceable(self._server.settings, tablespaces)
+        await self._directories.check_replaceable(self._server.settings, tablespaces)
         return tablespaces
 
     @contextlib.contextmanager
     def attempt(self, primary: Replica) -> Iterator[None]:
         """Wrap one rebuild attempt. During the backoff after a failed attempt, re-raise its error."""
         if self._failed is None or self._failed[0] != primary:
-            self._pause_s = FIRST_PAUSE_S
+            self._pause_s = MIN_BACKOFF_S
         elif running_time_s() < self._next_s:
             raise self._failed[1].with_traceback(None)
         try:
             yield
         except ResourceProblem as problem:
             self._failed, self._next_s = (primary, problem), running_time_s() + self._pause_s
-            self._pause_s = min(2 * self._pause_s, LONGEST_PAUSE_S)
+            self._pause_s = min(2 * self._pause_s, MAX_BACKOFF_S)
             raise
         else:
             self._failed = None
@@ -166,7 +166,7 @@ class Rebuilder:
         The data are still marked incomplete afterwards. `from_backup` returns True if it has filled the empty
         directories.
         """
-        found = await self._directories.look(self._server.settings)
+        found = await self._directories.inspect(self._server.settings)
         if found.usable:
             try:
                 # pg_rewind sees a new timeline only after the primary's first checkpoint.
@@ -174,7 +174,7 @@ class Rebuilder:
             except QueryFailed as problem:
                 raise ResourceFailed(f"the primary does not respond: {problem}") from problem
         assert self._logins.accepted is not None
-        source = connection(primary, self._logins.accepted, self._server.settings, str(self._directories.run))
+        source = remote_conninfo(primary, self._logins.accepted, self._server.settings, str(self._directories.run))
         directories = await self._directories.mark_incomplete(self._server.settings, tablespaces)
         reason = await self._rewind(source) if found.usable else "there was no usable replica"
         if reason and self._server.settings.copy_from_backup:
@@ -188,12 +188,12 @@ class Rebuilder:
         wanted, own = await self.query_state(primary), await self._server.control_data()
         if wanted is None:
             raise ResourceFailed(self.refusal or f"{primary.node} does not say which database it has")
-        if own.data != wanted.data:
-            raise another_database(self._server.settings.data_folder)
+        if own.system_id != wanted.system_id:
+            raise foreign_database_error(self._server.settings.data_folder)
 
     async def _rewind(self, source: str) -> str:
         """Run pg_rewind. Return why it could not be used, or "" on success."""
-        settings, file = self._server.settings, str(self._directories.run / MAIN)
+        settings, file = self._server.settings, str(self._directories.run / MAIN_CONF)
         await self._unlock("standby.signal")  # after a crash, pg_rewind starts a server
         if not (await self._server.control_data()).has_checkpoint:
             await self._recover()  # otherwise pg_rewind would compare an earlier timeline
@@ -209,7 +209,7 @@ class Rebuilder:
 
     async def leave_standby_mode(self) -> None:
         """Turn a stopped standby's data into a primary's. Raise ResourceFailed."""
-        await self._unlock(STANDBY_MARK, "standby.signal")
+        await self._unlock(STANDBY_MARKER, "standby.signal")
         result = await self._recover()
         self.progress = ""
         if result.exit_code != 0:
@@ -220,18 +220,18 @@ class Rebuilder:
 
         Raise ResourceProblem if a server uses it.
         """
-        await self._server.remove_old_lock()
+        await self._server.remove_stale_lock()
         result = await self._server.run(*shell_command(REMOVE_FILES, self._server.settings.data_folder, *files))
         if result.exit_code != 0:
             raise ResourceFailed(result.text)
 
     async def _empty(self, detail: str, directories: tuple[str, ...]) -> None:
         await self._server.require_unused(self._server.settings)  # a running server may be why pg_rewind failed
-        await self._run(detail, *shell_command(EMPTY, *directories))
+        await self._run(detail, *shell_command(EMPTY_DIRECTORIES, *directories))
 
     async def _recover(self) -> CallEnd:
         directories = (self._server.settings.data_folder, str(self._directories.run))
-        return await self._run("replaying the WAL", *shell_command(RECOVER, *directories, self._server.program))
+        return await self._run("replaying the WAL", *shell_command(RECOVER, *directories, self._server.binary))
 
     async def _base_backup(self, primary: Replica, source: str, directories: tuple[str, ...]) -> None:
         detail, settings = f"copying all data of {primary.node}", self._server.settings
@@ -257,7 +257,7 @@ class Rebuilder:
 
     async def _poll_progress(self, primary: Replica, detail: str) -> None:
         while True:
-            await asyncio.sleep(PROGRESS_S)
+            await asyncio.sleep(PROGRESS_INTERVAL_S)
             with contextlib.suppress(QueryFailed):
                 for sent, total in await self._query(primary, BASE_BACKUP_PROGRESS, timeout_s=QUERY_TIMEOUT_S):
                     self.progress = f"{detail}: {100 * int(sent) // int(total)} % of {format_size(int(total))}"

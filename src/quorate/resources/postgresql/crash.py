@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.paths import read_tail
-from quorate.resources.postgresql.server import CRASH_MESSAGE
+from quorate.resources.postgresql.server import CRASH_LOG
 from quorate.sdk.files import SmallFile
 from quorate.sdk.resource_type import Failure, ResourceProblem
 
@@ -31,7 +31,7 @@ async def find_crash(directory: Path, data: Path) -> tuple[Failure, str] | None:
     """Return the failure if a signal has killed one of the server's processes since it started."""
     log = SmallFile("the log")
     with contextlib.suppress(ResourceProblem):
-        found = await log.read(str(directory / CRASH_MESSAGE), 1000, crash_in)
+        found = await log.read(str(directory / CRASH_LOG), 1000, parse_crash)
         return found or await log.read(str(data / "current_logfiles"), 4096, partial(_collected_crash, data))
     return None
 
@@ -42,10 +42,10 @@ def _collected_crash(data: Path, names: bytes) -> tuple[Failure, str] | None:
         return None
     end = read_tail(str(data / os.fsdecode(named[1])), LOG_TAIL_BYTES)
     lines = end.rpartition(b"database system is ready to accept")[2].splitlines()
-    return next(filter(None, (crash_in(line[:1000]) for line in lines if b"terminated by signal" in line)), None)
+    return next(filter(None, (parse_crash(line[:1000]) for line in lines if b"terminated by signal" in line)), None)
 
 
-def crash_in(line: bytes) -> tuple[Failure, str] | None:
+def parse_crash(line: bytes) -> tuple[Failure, str] | None:
     """Return the failure that a line of the server log reports, or None."""
     if (found := _KILLED.search(line.replace(_PARALLEL, _SESSIONS[0]))) is None:
         return None

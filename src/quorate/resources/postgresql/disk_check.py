@@ -19,7 +19,7 @@ from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
 INTERVAL_S: Final = 5.0
 NO_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
 """Effectively no timeout: a process that is blocked on a disk cannot be killed anyway."""
-WRITE: Final = read_script(__file__, "check-disks")
+CHECK_SCRIPT: Final = read_script(__file__, "check-disks")
 _FAULTS: Final = ("Input/output error", "Read-only file system", "Structure needs cleaning")
 """A full disk is not listed, because `FullDisk` handles it."""
 
@@ -43,7 +43,7 @@ class DiskCheck:
         with contextlib.suppress(FacilityError, ResourceProblem):
             if self._server.running:
                 directory = self._server.settings.data_folder
-                result = await self._server.run(*shell_command(WRITE, directory), limit_ms=NO_TIMEOUT_MS)
+                result = await self._server.run(*shell_command(CHECK_SCRIPT, directory), limit_ms=NO_TIMEOUT_MS)
                 self._error = next((fault for fault in _FAULTS if fault in result.output), "")
 
     def stop(self) -> None:
@@ -63,7 +63,7 @@ class DiskCheck:
             self._context.clear_failure()
         return self._error and f"{disk} refuses to write: {self._error}"
 
-    def react(self, *, has_successor: bool) -> None:
+    def handle_fault(self, *, has_successor: bool) -> None:
         """Raise ResourceFailed if another replica should take over.
 
         Otherwise only report the fault: clients can read.

@@ -19,9 +19,9 @@ from quorate.files.paths import fsync_directory, locate_file, read_head, write_f
 from quorate.model.base import LocalValue
 from quorate.resources.postgresql.configuration import SOCKET_DIRECTORY
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.programs import NoPrograms, find_programs
-from quorate.resources.postgresql.server import STANDBY_MARK, USUAL_SOCKETS
-from quorate.resources.postgresql.tls import files_of_administrator
+from quorate.resources.postgresql.programs import NoBinaries, find_bindir
+from quorate.resources.postgresql.server import DEFAULT_SOCKET_DIRECTORY, STANDBY_MARKER
+from quorate.resources.postgresql.tls import custom_tls_files
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
@@ -29,10 +29,10 @@ T = TypeVar("T")
 
 RUN_DIRECTORY: Final = Path("/run/quorate/postgresql")
 """The root-owned parent of one directory per resource, which holds its configuration and socket directory."""
-INCOMPLETE: Final = ".incomplete"
+INCOMPLETE_SUFFIX: Final = ".incomplete"
 """The suffix that is appended to the data directory's name to form the marker's name."""
 DISK_TIMEOUT_S: Final = 30.0
-FULL_BYTES: Final = 1 << 20
+MIN_FREE_BYTES: Final = 1 << 20
 """A disk with less free space than this counts as full."""
 
 
@@ -57,8 +57,8 @@ class Directories:
 
     def __init__(self, resource_id: str, *, is_shared: bool = False) -> None:
         self.run = RUN_DIRECTORY / resource_id
-        self.programs = Path("/nowhere")
-        """The bindir for the data that `look` last found."""
+        self.bindir = Path("/nowhere")
+        """The bindir for the data that `inspect` last found."""
         self.version = ""
         """The major version of these data. Empty if there are none."""
         self._found_for: tuple[str, str] | None = None
@@ -71,30 +71,30 @@ class Directories:
         other.run = self.run
         return other
 
-    async def look(self, settings: Settings) -> DataDirectory:
+    async def inspect(self, settings: Settings) -> DataDirectory:
         """Return the state of the data directory.
 
         Raise CannotComeOnlineHere if no installed version can use the data.
         """
 
         def work() -> DataDirectory:
-            version, is_complete = data_version(settings), not _note(settings).exists()
+            version, is_complete = data_version(settings), not _marker_path(settings).exists()
             if (version, settings.program_folder) != self._found_for or not version:
-                self.programs, self._found_for = find_programs(settings, version), (version, settings.program_folder)
+                self.bindir, self._found_for = find_bindir(settings, version), (version, settings.program_folder)
             self.version = version
-            mark, signal = (Path(settings.data_folder, name).exists() for name in (STANDBY_MARK, "standby.signal"))
+            mark, signal = (Path(settings.data_folder, name).exists() for name in (STANDBY_MARKER, "standby.signal"))
             return DataDirectory(
                 version=version, is_complete=is_complete, has_diverged=is_complete and mark and not signal
             )
 
         try:
             return await self._run(work)
-        except NoPrograms as problem:
+        except NoBinaries as problem:
             raise CannotComeOnlineHere(str(problem)) from problem
 
     async def require_usable(self, settings: Settings) -> None:
         """Raise CannotComeOnlineHere if PostgreSQL must not start with the data."""
-        found = await self.look(settings)
+        found = await self.inspect(settings)
         if found.has_diverged:
             raise CannotComeOnlineHere(
                 f"the database in {settings.data_folder} was promoted by hand, or is an older copy that was started; "
@@ -105,23 +105,23 @@ class Directories:
 
     async def has_database(self, settings: Settings) -> bool:
         """Return True if the data directory holds a database, other than an incomplete copy by this resource."""
-        return await self._run(lambda: bool(data_version(settings)) and not self._has_own_note(settings))
+        return await self._run(lambda: bool(data_version(settings)) and not self._has_own_marker(settings))
 
-    def _has_own_note(self, settings: Settings) -> bool:
-        return _note(settings).exists() and _read_note(settings)[0] in {self._id, ""}
+    def _has_own_marker(self, settings: Settings) -> bool:
+        return _marker_path(settings).exists() and _read_marker(settings)[0] in {self._id, ""}
 
-    async def program_identity(self) -> tuple[int, int] | None:
+    async def binary_identity(self) -> tuple[int, int] | None:
         """Return a value that changes when a package upgrade replaces the `postgres` binary."""
 
         def work() -> tuple[int, int] | None:
             with contextlib.suppress(OSError):
-                status = (self.programs / "postgres").stat()
+                status = (self.bindir / "postgres").stat()
                 return status.st_ino, status.st_mtime_ns
             return None
 
         return await self._run(work)
 
-    async def log_disk_bytes(self, settings: Settings) -> int:
+    async def wal_disk_bytes(self, settings: Settings) -> int:
         """Return the size of the disk that holds, or will hold, the WAL."""
 
         def work() -> int:
@@ -139,7 +139,7 @@ class Directories:
                 disks = [os.statvfs(f"{settings.data_folder}/{part}") for part in ("base", "pg_wal")]
             except FileNotFoundError:
                 return False
-            return any(disk.f_blocks and disk.f_bavail * disk.f_frsize < FULL_BYTES for disk in disks)
+            return any(disk.f_blocks and disk.f_bavail * disk.f_frsize < MIN_FREE_BYTES for disk in disks)
 
         return await self._run(work)
 
@@ -151,28 +151,28 @@ class Directories:
                 return Path(settings.data_folder, given).stat().st_ctime_ns
             return 0
 
-        given = files_of_administrator(settings).get("ssl_ca_file", "")
+        given = custom_tls_files(settings).get("ssl_ca_file", "")
         return await self._run(work) if given else 0
 
-    async def replaceable(self, settings: Settings, tablespaces: Collection[str] = ()) -> tuple[str, ...]:
+    async def check_replaceable(self, settings: Settings, tablespaces: Collection[str] = ()) -> tuple[str, ...]:
         """Return the directories besides the data directory that a base backup must empty. Change nothing.
 
         Raise CannotComeOnlineHere if a required directory contains files that do not belong to this database.
         """
 
         def work() -> tuple[str, ...]:
-            directory, has_note = Path(settings.data_folder), self._has_own_note(settings)
-            if not has_note and _entries(directory):
+            directory, has_marker = Path(settings.data_folder), self._has_own_marker(settings)
+            if not has_marker and _entries(directory):
                 if not data_version(settings):
                     raise CannotComeOnlineHere(
                         f"{directory} has files that are no database; set data_folder to an empty directory"
                     )
-                if _note(settings).exists():
+                if _marker_path(settings).exists():
                     raise CannotComeOnlineHere(
                         f"a previous resource did not finish its base backup in {directory}; if you have put a whole "
-                        f"database there since, rename the file {_note(settings)}; otherwise rename the directory"
+                        f"database there since, rename the file {_marker_path(settings)}; otherwise rename the directory"
                     )
-            own = {*(_read_note(settings)[1:] if has_note else ()), *_linked_directories(settings)}
+            own = {*(_read_marker(settings)[1:] if has_marker else ()), *_linked_directories(settings)}
             for place in (*filter(None, [settings.wal_folder]), *tablespaces):
                 if _entries(Path(place)) and os.path.realpath(place) not in own:
                     raise CannotComeOnlineHere(
@@ -188,10 +188,10 @@ class Directories:
 
         Raise CannotComeOnlineHere if a directory contains unrelated files, because the copy would delete them.
         """
-        others = await self.replaceable(settings, tablespaces)
+        others = await self.check_replaceable(settings, tablespaces)
 
         def work() -> None:
-            with locate_file(str(_note(settings)), create_parents=True) as location:
+            with locate_file(str(_marker_path(settings)), create_parents=True) as location:
                 write_file(location.directory, location.name, os.fsencode("\0".join((self._id, *others))))
             for directory in filter(None, (settings.data_folder, settings.wal_folder)):
                 _create_user_directory(settings.user, Path(directory), 0o700)
@@ -203,7 +203,7 @@ class Directories:
         """Remove the marker for incomplete data."""
 
         def work() -> None:
-            with locate_file(str(_note(settings))) as location:
+            with locate_file(str(_marker_path(settings))) as location:
                 os.unlink(location.name, dir_fd=location.directory)
                 fsync_directory(directory=location.directory)
 
@@ -219,7 +219,7 @@ class Directories:
                     os.mkdir(location.name, 0o755, dir_fd=location.directory)
                 os.chown(location.name, user.pw_uid, user.pw_gid, dir_fd=location.directory, follow_symlinks=False)
             with contextlib.suppress(OSError):  # most PostgreSQL packages create it, but not all
-                _create_user_directory(settings.user, Path(USUAL_SOCKETS), 0o755)
+                _create_user_directory(settings.user, Path(DEFAULT_SOCKET_DIRECTORY), 0o755)
             for name, text in files.items():
                 with locate_file(str(self.run / name)) as location:
                     write_file(location.directory, name, text.encode(), durable=False)  # every start rewrites them
@@ -232,7 +232,7 @@ class Directories:
 
         def work() -> None:
             shutil.rmtree(self.run, ignore_errors=True)
-            for link in Path(USUAL_SOCKETS).glob(".s.PGSQL.*"):
+            for link in Path(DEFAULT_SOCKET_DIRECTORY).glob(".s.PGSQL.*"):
                 with contextlib.suppress(OSError):
                     if link.readlink().is_relative_to(self.run):
                         link.unlink()
@@ -276,10 +276,10 @@ def _create_user_directory(user_name: str, directory: Path, mode: int) -> None:
             fsync_directory(directory=location.directory)
 
 
-def _read_note(settings: Settings) -> list[str]:
+def _read_marker(settings: Settings) -> list[str]:
     """Return the resource id in the marker, followed by its directories."""
-    return os.fsdecode(read_head(str(_note(settings)), 1 << 20)).split("\0")
+    return os.fsdecode(read_head(str(_marker_path(settings)), 1 << 20)).split("\0")
 
 
-def _note(settings: Settings) -> Path:
-    return Path(settings.data_folder + INCOMPLETE)
+def _marker_path(settings: Settings) -> Path:
+    return Path(settings.data_folder + INCOMPLETE_SUFFIX)

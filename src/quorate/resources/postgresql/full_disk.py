@@ -16,7 +16,7 @@ FULL_CHECKS: Final = 2
 """How many consecutive health checks must find the disk full. One large query can fill it briefly."""
 
 
-class FullDisk:
+class FullDiskPolicy:
     """Monitors the free disk space of one replica while it is the primary."""
 
     def __init__(self, context: Context, directories: Directories, server: Server) -> None:
@@ -31,7 +31,7 @@ class FullDisk:
             self._full_checks += 1
         return self._full_checks >= FULL_CHECKS
 
-    def react(self, *, has_successor: bool) -> None:
+    def handle_full(self, *, has_successor: bool) -> None:
         """Raise ResourceFailed if another replica should take over. Otherwise report the full disk."""
         if has_successor and self._step == "works":
             self._step = "has_failed"
@@ -48,7 +48,7 @@ class FullDisk:
             raise CannotComeOnlineHere(self._message)
         self.stop_withholding()
 
-    async def is_leaving(self) -> bool:
+    async def withholds_position(self) -> bool:
         """Return True if the replica must withhold its position, so that the cluster does not choose it again."""
         return self._step in {"has_failed", "has_refused"} and await self._is_full()
 

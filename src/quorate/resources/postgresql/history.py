@@ -15,12 +15,12 @@ from quorate.resources.postgresql.server import Server
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.resource_type import Context, ResourceFailed
 
-ATTEMPTS: Final = 3
+MAX_REJECTIONS: Final = 3
 """If the archive rejects a file this often while accepting others, it is assumed to have that file already."""
 OFFER: Final = read_script(__file__, "offer-history")
 
 
-def file_name(timeline: int) -> str:
+def history_file_name(timeline: int) -> str:
     """Return the name of a timeline's history file."""
     return f"{timeline:08X}.history"
 
@@ -34,7 +34,7 @@ def earlier_history(history: str, timeline: int) -> str:
     return "\n".join(f"{line}\n" for line in lines if int(line.split()[0]) < timeline)
 
 
-class HistoryArchive:
+class HistoryArchiver:
     """Feeds history files to a primary's archiver, from its promotion until all are archived."""
 
     def __init__(self, context: Context, server: Server, generation: int) -> None:
@@ -52,7 +52,7 @@ class HistoryArchive:
         """Make progress without waiting for the archiver. Raise QueryFailed or ResourceFailed."""
         if self._is_done:
             return
-        rows = await self._server.query(statements.archiver(file_name(self._generation)))
+        rows = await self._server.query(statements.archiver_status(history_file_name(self._generation)))
         if not rows:  # only a restart turns archiving on
             self._is_done = True
             return
@@ -60,42 +60,42 @@ class HistoryArchive:
         marks = set(listed.split())
         if self._missing is None:
             self._missing = set(range(max(int(complete_until or self._generation), 1) + 1, self._generation + 1))
-            if f"{file_name(self._generation)}.done" in marks:
+            if f"{history_file_name(self._generation)}.done" in marks:
                 self._missing.discard(self._generation)
         for timeline in sorted(self._missing):
             if timeline not in self._offered_at:
                 if self._refused_at.get(timeline) != int(archived):
-                    await self._offer(timeline, history, is_marked=f"{file_name(timeline)}.ready" in marks)
+                    await self._offer(timeline, history, is_marked=f"{history_file_name(timeline)}.ready" in marks)
                     self._offered_at[timeline] = int(failed)
-            elif f"{file_name(timeline)}.ready" not in marks:
+            elif f"{history_file_name(timeline)}.ready" not in marks:
                 self._missing.remove(timeline)
             elif timeline == self._generation:
                 pass  # no other node can have archived this file
-            elif last_failed == file_name(timeline) and int(failed) != self._offered_at[timeline]:
-                await self._take_back(timeline, int(archived))
+            elif last_failed == history_file_name(timeline) and int(failed) != self._offered_at[timeline]:
+                await self._withdraw(timeline, int(archived))
         if self._missing:
             return
-        await self._server.query(statements.note_archived(self._generation))
+        await self._server.query(statements.record_archived(self._generation))
         self._is_done = True
 
     async def _offer(self, timeline: int, history: str, *, is_marked: bool) -> None:
         if not is_marked:
             directory, text = self._server.settings.data_folder, earlier_history(history, timeline)
-            result = await self._server.run(*shell_command(OFFER, directory, file_name(timeline), text))
+            result = await self._server.run(*shell_command(OFFER, directory, history_file_name(timeline), text))
             if result.exit_code != 0:
-                raise ResourceFailed(f"{file_name(timeline)} cannot be prepared for the archive: {result.text}")
+                raise ResourceFailed(f"{history_file_name(timeline)} cannot be prepared for the archive: {result.text}")
             await self._server.query(statements.RELOAD)  # otherwise the archiver sleeps for up to a minute
 
-    async def _take_back(self, timeline: int, archived: int) -> None:
+    async def _withdraw(self, timeline: int, archived: int) -> None:
         """Withdraw a file from the queue. Otherwise the archiver would retry it forever, and archive nothing else."""
         assert self._missing is not None
-        name, directory = file_name(timeline), self._server.settings.data_folder
+        name, directory = history_file_name(timeline), self._server.settings.data_folder
         await self._server.run("/bin/rm", "-f", f"{directory}/pg_wal/archive_status/{name}.ready")
         await self._server.query(statements.RELOAD)
         del self._offered_at[timeline]
         self._refused_at[timeline] = archived
         self._refusals[timeline] += 1
-        if self._refusals[timeline] >= ATTEMPTS:
+        if self._refusals[timeline] >= MAX_REJECTIONS:
             self._missing.remove(timeline)
             self._context.log(
                 f"the archive takes other files, but refuses {name}; check that it has this file already, because a "

@@ -7,35 +7,35 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.resources.replication import Lag
-from quorate.resources.postgresql.positions import LogState
+from quorate.resources.postgresql.positions import WalStatus
 
 MAX_SAMPLES: Final = 2000
-CONNECT_S: Final = 10.0
+CONNECT_STALL_S: Final = 10.0
 """A standby counts as stalled if it has neither held a connection nor replayed WAL for this long."""
-APPLY_S: Final = 45.0
+REPLAY_STALL_S: Final = 45.0
 """The same for a standby that is streaming. By default, a read query may delay replay for 30 s."""
-GIVE_UP_S: Final = 120.0
+REBUILD_AFTER_S: Final = 120.0
 """A standby is rebuilt if it cannot use the WAL of a responsive primary for this long."""
 
 
-class Lags:
+class LagTracker:
     """Tracks when one primary wrote each part of its WAL, to compute lag. All times are from this node's clock."""
 
     def __init__(self) -> None:
-        self.of: dict[str, Lag] = {}
+        self.by_node: dict[str, Lag] = {}
         """The lag of each standby, by node. For a disconnected one, it is based on its last replay LSN."""
         self._samples: list[tuple[int, float]] = []
         """WAL end LSNs, each with the time at which it was first seen."""
         self._applied: dict[str, int] = {}
 
-    def note(self, end: int, applied: Mapping[str, int], now_s: float) -> None:
+    def record(self, end: int, applied: Mapping[str, int], now_s: float) -> None:
         """Record the end of the WAL, and the replay LSN of each connected standby."""
         self._applied.update(applied)
         if not self._samples or self._samples[-1][0] < end:
             self._samples.append((end, now_s))
         if len(self._samples) > MAX_SAMPLES:  # old samples need less resolution
             del self._samples[1 : MAX_SAMPLES // 2 : 2]
-        self.of = {node: self._lag(place, end, now_s) for node, place in self._applied.items()}
+        self.by_node = {node: self._lag(lsn, end, now_s) for node, lsn in self._applied.items()}
 
     def _lag(self, applied: int, end: int, now_s: float) -> Lag:
         if applied >= end:
@@ -44,33 +44,33 @@ class Lags:
         return Lag(size_bytes=end - applied, age_s=int(now_s - written_s))
 
 
-class Stall:
+class StallDetector:
     """Monitors the progress of one standby since it started to follow a primary."""
 
     def __init__(self, now_s: float) -> None:
         self._worked_s = self._excused_s = now_s
-        self._last: LogState | None = None
+        self._last: WalStatus | None = None
         self._is_connected = False
 
-    def note(self, state: LogState, now_s: float) -> None:
+    def record(self, state: WalStatus, now_s: float) -> None:
         """Record the standby's state.
 
         A connection counts only if it lasts: an invalid WAL record causes a reconnect.
         """
         last, self._last = self._last, state
-        self._is_connected = state.streams and last is not None and last.receiver == state.receiver
-        if (last is not None and state.newest > last.newest) or (self._is_connected and state.replay == "idle"):
+        self._is_connected = state.is_streaming and last is not None and last.receiver == state.receiver
+        if (last is not None and state.newest_lsn > last.newest_lsn) or (self._is_connected and state.replay == "idle"):
             self._worked_s = now_s
 
-    def is_hopeless(self, primary_problem: str, now_s: float) -> bool:
+    def needs_rebuild(self, primary_problem: str, now_s: float) -> bool:
         """Return True if only a rebuild can help. Call this after each query to the primary."""
         if primary_problem or self._is_connected or self._last is None or self._last.replay in {"paused", "blocked"}:
             self._excused_s = now_s
-        return now_s - max(self._worked_s, self._excused_s) >= GIVE_UP_S
+        return now_s - max(self._worked_s, self._excused_s) >= REBUILD_AFTER_S
 
     def reason(self, primary_problem: str, now_s: float) -> str:
         """Return why the standby makes no progress, or "". `primary_problem` says why it cannot reach its primary."""
-        if now_s - self._worked_s < (APPLY_S if self._is_connected else CONNECT_S):
+        if now_s - self._worked_s < (REPLAY_STALL_S if self._is_connected else CONNECT_STALL_S):
             return ""
         if self._last is None:  # sealed until the primary responds, or still replaying its own WAL
             return primary_problem

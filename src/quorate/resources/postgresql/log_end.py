@@ -10,14 +10,14 @@ from quorate.resources.postgresql.positions import (
     PRIMARY_IDENTITY,
     STANDBY_IDENTITY,
     STATE_QUERY,
-    LogState,
-    entry_end,
-    place_text,
-    read_state,
+    WalStatus,
+    format_lsn,
+    parse_wal_status,
+    record_end,
 )
-from quorate.resources.postgresql.server import TELLS_TIMELINE, Server
+from quorate.resources.postgresql.server import REPLICATION_CONNECTION, Server
 from quorate.resources.postgresql.session import QueryFailed, QueryRefused
-from quorate.resources.postgresql.statements import RELEASE_REPLAY, newest_file
+from quorate.resources.postgresql.statements import RELEASE_REPLAY, newest_segment
 from quorate.sdk.replicated_type import ReplicaPosition
 
 TIMEOUT_S: Final = 1.0
@@ -25,7 +25,7 @@ TIMEOUT_S: Final = 1.0
 INTERVAL_S: Final = 0.01
 
 
-class ServerLog:
+class WalInspector:
     """Queries the WAL position of a running server."""
 
     def __init__(self, server: Server) -> None:
@@ -33,9 +33,9 @@ class ServerLog:
         """Why the server rejected the last query. Empty if it responded, or if it is just starting up."""
         self._server = server
 
-    async def state(self, *, standby: bool = False) -> LogState | None:
+    async def state(self, *, standby: bool = False) -> WalStatus | None:
         """Return the WAL state of a primary or standby, or None if it does not respond."""
-        identity, kind = (STANDBY_IDENTITY, TELLS_TIMELINE) if standby else (PRIMARY_IDENTITY, "")
+        identity, kind = (STANDBY_IDENTITY, REPLICATION_CONNECTION) if standby else (PRIMARY_IDENTITY, "")
         try:
             rows = await self._server.query(STATE_QUERY, identity, kind=kind)
         except QueryFailed as problem:
@@ -43,22 +43,22 @@ class ServerLog:
             self.refusal = f"PostgreSQL does not say what it has: {problem}" if is_refused else ""
             return None
         self.refusal = ""
-        return read_state(rows)
+        return parse_wal_status(rows)
 
     async def end_of_primary(self) -> ReplicaPosition | None:
         """Wait until the newest WAL record is flushed, and return its end position. Return None on timeout."""
         newest, deadline_s = 0, asyncio.get_running_loop().time() + TIMEOUT_S
         while asyncio.get_running_loop().time() < deadline_s:
             state = await self.state()
-            if state is None or state.on_disk is None:
+            if state is None or state.flush_lsn is None:
                 return None
-            newest = newest or entry_end(state.newest)
-            if newest <= state.on_disk:
-                return ReplicaPosition(state.data, (state.generation, newest))
+            newest = newest or record_end(state.newest_lsn)
+            if newest <= state.flush_lsn:
+                return ReplicaPosition(state.system_id, (state.generation, newest))
             await asyncio.sleep(INTERVAL_S)
         return None
 
-    async def end_of_standby(self, *, follows: bool) -> LogState | None:
+    async def end_of_standby(self, *, follows: bool) -> WalStatus | None:
         """Return a standby's state once it has replayed all WAL on its disk, or None on timeout.
 
         If it follows a primary, it may have more. Otherwise a failover may be waiting, so conflicting read queries are
@@ -77,19 +77,19 @@ class ServerLog:
             await asyncio.sleep(INTERVAL_S)
         return None
 
-    async def _is_end(self, state: LogState, *, follows: bool) -> bool:
-        if state.on_disk is None:  # it has received nothing since its start
-            return state.waits
-        if follows or state.newest >= state.on_disk:
+    async def _is_end(self, state: WalStatus, *, follows: bool) -> bool:
+        if state.flush_lsn is None:  # it has received nothing since its start
+            return state.is_waiting
+        if follows or state.newest_lsn >= state.flush_lsn:
             return True
         # The last data received may be the start of a WAL record that will never be complete.
         try:
-            found = await self._server.query(newest_file(state.newest))
+            found = await self._server.query(newest_segment(state.newest_lsn))
         except QueryFailed:
             return False
         ((file,),) = found
         if not file:
             return True
         path = f"{self._server.settings.data_folder}/pg_wal/{file}"
-        result = await self._server.run("pg_waldump", "--limit", "1", "--start", place_text(state.newest), path)
+        result = await self._server.run("pg_waldump", "--limit", "1", "--start", format_lsn(state.newest_lsn), path)
         return result.exit_code == 1  # no complete record found; any other exit status is inconclusive

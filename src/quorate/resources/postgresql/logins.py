@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from quorate.resources.postgresql import statements
-from quorate.resources.postgresql.configuration import ROLE
+from quorate.resources.postgresql.configuration import REPLICATION_ROLE
 from quorate.resources.postgresql.server import Server
-from quorate.resources.postgresql.tls import Login, Proof, files_of_administrator, password_check
+from quorate.resources.postgresql.tls import AuthMethod, Login, custom_tls_files, scram_verifier
 from quorate.sdk.authority import Credentials, NoCredentials
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context
 
@@ -18,12 +18,12 @@ class Logins:
         """The login that another replica last accepted."""
         self._context, self._server = context, server
         self._credentials: Credentials | None = None
-        self._stored_check = ""
+        self._stored_verifier = ""
 
     async def renew(self) -> None:
         """Fetch the current credentials. Raise CannotComeOnlineHere if that fails and none are cached."""
         try:
-            self._credentials = await self._context.authority.credentials(ROLE)
+            self._credentials = await self._context.authority.credentials(REPLICATION_ROLE)
         except NoCredentials as problem:
             if self._credentials is None:
                 raise CannotComeOnlineHere(f"this replica has no certificate: {problem}") from problem
@@ -35,20 +35,20 @@ class Logins:
         return self._credentials
 
     @property
-    def demanded(self) -> Proof:
+    def required_method(self) -> AuthMethod:
         """Return the authentication method that this server requires of other replicas."""
-        return "bound password" if files_of_administrator(self._server.settings) else "certificate"
+        return "bound password" if custom_tls_files(self._server.settings) else "certificate"
 
     def begin_as_primary(self, generation: int) -> tuple[str, ...]:
         """Return the statements with which a new primary lets the replicas log in."""
-        self._stored_check = self._password_check
-        return statements.prepare_role(generation), *statements.set_password(self._stored_check)
+        self._stored_verifier = self._verifier
+        return statements.prepare_role(generation), *statements.set_password(self._stored_verifier)
 
     async def step_as_primary(self) -> None:
         """Keep the replication role's password up to date. Raise QueryFailed."""
-        if (wanted := self._password_check) != self._stored_check:
+        if (wanted := self._verifier) != self._stored_verifier:
             await self._server.query(*statements.set_password(wanted))
-            self._stored_check = wanted
+            self._stored_verifier = wanted
 
     async def problem(self) -> str:
         """Return any problem with the replication logins to this primary, or "". Raise QueryFailed."""
@@ -56,18 +56,18 @@ class Logins:
         return names and f"ALTER SYSTEM cannot set {names}; use the property settings"
 
     @property
-    def _password_check(self) -> str:
+    def _verifier(self) -> str:
         """Return the SCRAM verifier that a primary stores for the role, or "" if the role must have no password."""
-        if self.demanded == "certificate":
+        if self.required_method == "certificate":
             return ""
-        return password_check(self.credentials.passwords[0], self._context.resource_id)
+        return scram_verifier(self.credentials.passwords[0], self._context.resource_id)
 
     def is_final(self, login: Login | None) -> bool:
         """Return True if a standby that streams with this login does not need to try another one."""
-        return login is not None and login in self.possible
+        return login is not None and login in self.candidates
 
     @property
-    def possible(self) -> list[Login]:
+    def candidates(self) -> list[Login]:
         """Return the logins that this replica may try, most likely first.
 
         The primary may have different properties, or be one step ahead or behind in a key rotation.
@@ -75,5 +75,5 @@ class Logins:
         issuer = self.credentials.issuers[0]
         plain = [Login("certificate", issuer)]
         bound = [Login("bound password", issuer, password) for password in self.credentials.passwords]
-        logins = [*bound, *plain] if files_of_administrator(self._server.settings) else [*plain, *bound]
+        logins = [*bound, *plain] if custom_tls_files(self._server.settings) else [*plain, *bound]
         return sorted(logins, key=lambda login: login != self.accepted)

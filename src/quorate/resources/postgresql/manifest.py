@@ -13,7 +13,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.existing_data import TAKE_OVER
 from quorate.resources.postgresql.backup_properties import BACKUP_PROPERTIES
-from quorate.resources.postgresql.own_settings import OWN_SETTINGS
+from quorate.resources.postgresql.own_settings import MANAGED_SETTINGS
 from quorate.resources.shared_properties import LISTEN_ADDRESSES, ms_property, port_property
 
 _AT_ONCE: Final = TakesEffect.AT_ONCE
@@ -91,7 +91,7 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.SETTING,
             default=[],
             words="additional settings of PostgreSQL, each NAME=value",
-            reserved_names=tuple(sorted(OWN_SETTINGS)),
+            reserved_names=tuple(sorted(MANAGED_SETTINGS)),
             takes_effect=_AT_ONCE,
         ),
         PropertyDefinition(
@@ -157,6 +157,6 @@ class Settings(msgspec.Struct, frozen=True):
     disk_timeout_ms: int
 
     @property
-    def given(self) -> dict[str, str]:
+    def parameters(self) -> dict[str, str]:
         """Return the PostgreSQL parameters in `settings`, by name."""
         return {name.strip(): value.strip() for name, _, value in (entry.partition("=") for entry in self.settings)}

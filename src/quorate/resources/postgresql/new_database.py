@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.resources.existing_data import nothing_to_take_over
+from quorate.resources.existing_data import no_data_error
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.postgresql.copies import EMPTY
+from quorate.resources.postgresql.copies import EMPTY_DIRECTORIES
 from quorate.resources.postgresql.folders import Directories
 from quorate.resources.postgresql.server import Server
 from quorate.runtime.shell_scripts import shell_command
@@ -20,11 +20,11 @@ async def create_database(context: Context, folders: Directories, server: Server
     """Run initdb in a data directory that has no database. Raise CannotComeOnlineHere or ResourceFailed."""
     settings = server.settings
     if settings.take_over and not await folders.has_database(settings):
-        raise nothing_to_take_over(settings.data_folder)
-    was_interrupted = not (await folders.look(settings)).is_complete
-    places = await folders.mark_incomplete(settings)
+        raise no_data_error(settings.data_folder)
+    was_interrupted = not (await folders.inspect(settings)).is_complete
+    directories = await folders.mark_incomplete(settings)
     if was_interrupted:
-        await server.run(*shell_command(EMPTY, *places))
+        await server.run(*shell_command(EMPTY_DIRECTORIES, *directories))
     usual = ("--data-checksums", "--encoding", "UTF8", "--locale", "C.UTF-8", "--wal-segsize", SEGMENT_MIB)
     log = ("--waldir", settings.wal_folder) if settings.wal_folder else ()
     fixed = ("--pgdata", settings.data_folder, "--username", settings.user, *log)

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.resources.postgresql.log_end import ServerLog
-from quorate.resources.postgresql.server import STANDBY_MARK, Server
+from quorate.resources.postgresql.log_end import WalInspector
+from quorate.resources.postgresql.server import STANDBY_MARKER, Server
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
-MARK: Final = read_script(__file__, "mark-standby", STANDBY_MARK=STANDBY_MARK)
+MARK: Final = read_script(__file__, "mark-standby", STANDBY_MARK=STANDBY_MARKER)
 
 
 def stale_data_error(server: Server) -> CannotComeOnlineHere:
@@ -23,16 +23,16 @@ def stale_data_error(server: Server) -> CannotComeOnlineHere:
     )
 
 
-async def check_recovered(server: Server, log: ServerLog, reached: tuple[int, ...], *, standby: bool) -> None:
+async def check_recovered(server: Server, wal: WalInspector, reached: tuple[int, ...], *, standby: bool) -> None:
     """Check a server that has just started after a crash, or as a standby, and has not admitted clients yet.
 
     Raise CannotComeOnlineHere if its WAL ends before `reached`, and ResourceFailed if it does not respond.
     """
-    state = None if standby else await log.state()
-    while standby and state is None and server.running and not log.refusal:
-        state = await log.end_of_standby(follows=False)
+    state = None if standby else await wal.state()
+    while standby and state is None and server.running and not wal.refusal:
+        state = await wal.end_of_standby(follows=False)
     if state is None:
-        raise ResourceFailed(log.refusal or "PostgreSQL has exited while it replayed its WAL")
+        raise ResourceFailed(wal.refusal or "PostgreSQL has exited while it replayed its WAL")
     if state.position.order < reached:
         await server.kill()
         if not standby:  # crash recovery has written records that diverge from the real WAL

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-FIXED: Final = {
+FIXED_SETTINGS: Final = {
     "fsync": "on",
     "full_page_writes": "on",
     "hot_standby": "on",
@@ -16,7 +16,7 @@ FIXED: Final = {
     "wal_log_hints": "on",  # pg_rewind needs it
 }
 """The settings that never change. They are on the server's command line, so ALTER SYSTEM cannot override them."""
-OWN_SETTINGS: Final = frozenset(FIXED) | {
+MANAGED_SETTINGS: Final = frozenset(FIXED_SETTINGS) | {
     *("config_file", "data_directory", "external_pid_file", "hba_file", "ident_file", "listen_addresses", "port"),
     *("primary_conninfo", "shared_preload_libraries", "synchronous_standby_names"),
     *("primary_slot_name", "sync_replication_slots", "synchronized_standby_slots", "wal_level"),
@@ -26,7 +26,7 @@ OWN_SETTINGS: Final = frozenset(FIXED) | {
 }
 """Settings that the administrator cannot change, because the cluster's guarantees depend on them."""
 
-SESSION: Final = {
+SESSION_SETTINGS: Final = {
     "client_encoding": "UTF8",
     "default_transaction_isolation": "read committed",  # a standby rejects `serializable`
     "default_transaction_read_only": "off",
@@ -42,10 +42,10 @@ SESSION: Final = {
     "statement_timeout": "0",
 }
 """The settings of all the resource's sessions, including remote ones. They override defaults that users have set."""
-RECEIVER_SESSION: Final = {name: SESSION[name] for name in ("client_encoding", "idle_session_timeout", "role")}
+RECEIVER_SESSION: Final = {name: SESSION_SETTINGS[name] for name in ("client_encoding", "idle_session_timeout", "role")}
 """The settings of the WAL receiver's session. It cannot run SQL, and PostgreSQL silently truncates
 `primary_conninfo` to 1023 bytes."""
-LOCAL_SESSION: Final = SESSION | {
+LOCAL_SESSION: Final = SESSION_SETTINGS | {
     "client_min_messages": "error",
     "lc_messages": "C",
     "local_preload_libraries": "",

@@ -27,7 +27,7 @@ PRIMARY_IDENTITY: Final = """SELECT system_identifier,
 ('x' || left(pg_walfile_name(pg_current_wal_insert_lsn()), 8))::bit(32)::integer FROM pg_control_system()"""
 """The queries for the system identifier and the timeline, on a standby and on a primary."""
 
-LIMITS: Final = {
+STANDBY_LIMITS: Final = {
     "max_connections": "max_connections setting",
     "max_locks_per_transaction": "max_locks_per_xact setting",
     "max_prepared_transactions": "max_prepared_xacts setting",
@@ -37,25 +37,25 @@ LIMITS: Final = {
 """The settings that must not be lower on a standby than in its WAL, with their labels in pg_controldata."""
 
 _PAGE_BYTES: Final = 8192
-_PAGE_HEAD_BYTES: Final = 24
-_SEGMENT_HEAD_BYTES: Final = 40
-_LAST_ENTRY_BYTES: Final = 120
+_PAGE_HEADER_BYTES: Final = 24
+_SEGMENT_HEADER_BYTES: Final = 40
+_LAST_RECORD_BYTES: Final = 120
 """The size of the shutdown checkpoint record in PostgreSQL 15 to 18."""
 
 
-class LogState(LocalValue, kw_only=True):
+class WalStatus(LocalValue, kw_only=True):
     """The WAL status that a running server reports."""
 
-    data: str
+    system_id: str
     generation: int
     is_standby: bool
-    newest: int
+    newest_lsn: int
     """The replay LSN of a standby, or the insert LSN of a primary."""
-    on_disk: int | None
+    flush_lsn: int | None
     """The receive LSN of a standby (None if it has received nothing since its start), or the flush LSN of a primary.
 
     It can be in the middle of a record."""
-    waits: bool
+    is_waiting: bool
     """True if a standby is waiting because it has found no more WAL on its disk."""
     receiver: str
     """The PID of a standby's WAL receiver. Empty if it is not streaming."""
@@ -63,27 +63,27 @@ class LogState(LocalValue, kw_only=True):
     """`idle` if replay waits for the primary, `blocked` if it waits for a read query, or `paused`. Otherwise empty."""
 
     @property
-    def streams(self) -> bool:
+    def is_streaming(self) -> bool:
         """Return True if a standby is streaming WAL."""
         return bool(self.receiver)
 
     @property
     def position(self) -> ReplicaPosition:
         """Return the position of the newest WAL record."""
-        return ReplicaPosition(self.data, (self.generation, self.newest))
+        return ReplicaPosition(self.system_id, (self.generation, self.newest_lsn))
 
 
-def read_state(rows: list[Row]) -> LogState:
+def parse_wal_status(rows: list[Row]) -> WalStatus:
     """Parse the result rows of `STATE_QUERY` and one of the identity queries."""
     standby, newest, on_disk, waits, receiver, replay = rows[0]
     data, generation, *_ = rows[1]
-    return LogState(
-        data=data,
+    return WalStatus(
+        system_id=data,
         generation=int(generation),
         is_standby=standby == "t",
-        newest=int(newest or 0),
-        on_disk=int(on_disk) if on_disk else None,
-        waits=waits == "t",
+        newest_lsn=int(newest or 0),
+        flush_lsn=int(on_disk) if on_disk else None,
+        is_waiting=waits == "t",
         receiver=receiver,
         replay=replay,
     )
@@ -92,7 +92,7 @@ def read_state(rows: list[Row]) -> LogState:
 class ControlData(LocalValue, kw_only=True):
     """The parsed output of pg_controldata."""
 
-    data: str
+    system_id: str
     generation: int
     has_checkpoint: bool
     """False if the server has not written a checkpoint on this timeline yet."""
@@ -104,82 +104,82 @@ class ControlData(LocalValue, kw_only=True):
     end: int
     """The end LSN of the last WAL record, if the server was shut down cleanly."""
     limits: Mapping[str, int]
-    """The values of `LIMITS` that a standby needs to replay the WAL."""
+    """The values of `STANDBY_LIMITS` that a standby needs to replay the WAL."""
 
     @property
     def position(self) -> ReplicaPosition | None:
         """Return the position, or None if it can only be determined by starting the server."""
-        return ReplicaPosition(self.data, (self.generation, self.end)) if self.is_clean_primary else None
+        return ReplicaPosition(self.system_id, (self.generation, self.end)) if self.is_clean_primary else None
 
 
-def read_control_data(output: str) -> ControlData:
+def parse_control_data(output: str) -> ControlData:
     """Parse the output of pg_controldata."""
     values = {name: value.strip() for name, _, value in (line.partition(":") for line in output.splitlines())}
     state = values["Database cluster state"]
     checkpoint = int(values["Latest checkpoint's TimeLineID"])
     newest = int(values["Min recovery ending loc's timeline"])
     return ControlData(
-        data=values["Database system identifier"],
+        system_id=values["Database system identifier"],
         generation=max(checkpoint, newest),
         has_checkpoint=checkpoint >= newest,
         was_standby="recovery" in state and state != "in crash recovery",
-        limits={name: int(values[label]) for name, label in LIMITS.items()},
+        limits={name: int(values[label]) for name, label in STANDBY_LIMITS.items()},
         is_shut_down=state.startswith("shut down"),
         is_clean_primary=state == "shut down",
-        end=_end_of_last_entry(log_place(values["Latest checkpoint location"]), int(values["Bytes per WAL segment"])),
+        end=_end_of_last_record(parse_lsn(values["Latest checkpoint location"]), int(values["Bytes per WAL segment"])),
     )
 
 
-def log_place(text: str) -> int:
+def parse_lsn(text: str) -> int:
     """Parse an LSN such as `1/A0000028` into a byte offset."""
     high, _, low = text.partition("/")
     return (int(high, 16) << 32) + int(low, 16)
 
 
-def place_text(place: int) -> str:
+def format_lsn(lsn: int) -> str:
     """Format an LSN in PostgreSQL's notation."""
-    return f"{place >> 32:X}/{place & 0xFFFFFFFF:X}"
+    return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"
 
 
-def _end_of_last_entry(begin: int, segment_bytes: int) -> int:
-    end, page_end = begin + _LAST_ENTRY_BYTES, begin - begin % _PAGE_BYTES + _PAGE_BYTES
+def _end_of_last_record(begin: int, segment_bytes: int) -> int:
+    end, page_end = begin + _LAST_RECORD_BYTES, begin - begin % _PAGE_BYTES + _PAGE_BYTES
     if end <= page_end:
         return end
-    return end + (_PAGE_HEAD_BYTES if page_end % segment_bytes else _SEGMENT_HEAD_BYTES)
+    return end + (_PAGE_HEADER_BYTES if page_end % segment_bytes else _SEGMENT_HEADER_BYTES)
 
 
-def entry_end(place: int) -> int:
-    """Return the end of the last record before `place`, or slightly less. Each WAL page starts with a header."""
-    return place - place % _PAGE_BYTES if place % _PAGE_BYTES <= _SEGMENT_HEAD_BYTES else place
+def record_end(lsn: int) -> int:
+    """Return the end of the last record before `lsn`, or slightly less. Each WAL page starts with a header."""
+    return lsn - lsn % _PAGE_BYTES if lsn % _PAGE_BYTES <= _SEGMENT_HEADER_BYTES else lsn
 
 
 class PrimaryState(LocalValue, kw_only=True):
     """What a standby needs to know about a primary before following it."""
 
-    data: str
+    system_id: str
     generation: int
     end: int
-    begins: Mapping[int, int]
+    oldest_lsns: Mapping[int, int]
     """The start LSN of the oldest WAL segment on each timeline that has one."""
-    earlier: Mapping[int, int]
+    ancestors: Mapping[int, int]
     """The end LSN of each ancestor timeline."""
 
     def can_continue(self, position: ReplicaPosition) -> bool:
         """Return True if a standby at this position has not diverged, and the primary has all the WAL that it needs."""
-        generation, place = position.order
-        end = self.end if generation == self.generation else self.earlier.get(generation, -1)
-        return self.data == position.data and place <= end and self._can_send_from(place)
+        generation, lsn = position.order
+        end = self.end if generation == self.generation else self.ancestors.get(generation, -1)
+        return self.system_id == position.data and lsn <= end and self._can_send_from(lsn)
 
-    def _can_send_from(self, place: int) -> bool:
+    def _can_send_from(self, lsn: int) -> bool:
         """Return True if the primary still has all WAL from this LSN on.
 
         PostgreSQL sends the end of a timeline from the first segment of the next one. With archiving, a promotion
         renames the last segment of the previous timeline, which can also be its first.
         """
-        needed = sorted((*(one for one, end in self.earlier.items() if end > place), self.generation))
-        begins = [self.begins.get(one, math.inf) for one in needed]
-        has_ends = all(begin <= self.earlier[one] for one, begin in zip(needed, begins[1:], strict=False))
-        return has_ends and min(begins[:2]) <= place
+        needed = sorted((*(one for one, end in self.ancestors.items() if end > lsn), self.generation))
+        oldest_lsns = [self.oldest_lsns.get(one, math.inf) for one in needed]
+        has_ends = all(begin <= self.ancestors[one] for one, begin in zip(needed, oldest_lsns[1:], strict=False))
+        return has_ends and min(oldest_lsns[:2]) <= lsn
 
 
 PRIMARY_QUERY: Final = """WITH own AS (
@@ -193,21 +193,21 @@ FROM own"""
 """The query for a primary's `PrimaryState`. A standby returns no row."""
 
 
-def read_primary(rows: list[Row]) -> PrimaryState | None:
+def parse_primary_state(rows: list[Row]) -> PrimaryState | None:
     """Parse the result of `PRIMARY_QUERY`. Return None if the server is not a primary."""
     if not rows:
         return None
-    data, generation, end, oldest, file_bytes, history = rows[0]
+    data, generation, end, oldest, segment_bytes, history = rows[0]
     branches = (line.split() for line in history.splitlines())
     return PrimaryState(
-        data=data,
+        system_id=data,
         generation=int(generation, 16),
         end=int(end),
-        begins={
-            int(name[:8], 16): (int(name[8:16], 16) << 32) + int(name[16:], 16) * int(file_bytes)
+        oldest_lsns={
+            int(name[:8], 16): (int(name[8:16], 16) << 32) + int(name[16:], 16) * int(segment_bytes)
             for name in oldest.split()
         },
-        earlier={
-            int(fields[0]): log_place(fields[1]) for fields in branches if len(fields) > 1 and fields[0].isdigit()
+        ancestors={
+            int(fields[0]): parse_lsn(fields[1]) for fields in branches if len(fields) > 1 and fields[0].isdigit()
         },
     )

@@ -8,34 +8,37 @@ from typing import Final
 
 from quorate.resources.postgresql.manifest import Settings
 
-VERSIONS: Final = ("15", "16", "17", "18")
+SUPPORTED_VERSIONS: Final = ("15", "16", "17", "18")
 """The major versions whose WAL and control file the type can read, oldest first."""
 BINDIR_PATTERNS: Final = ("usr/lib/postgresql/*/bin", "usr/pgsql-*/bin", "usr/local/pgsql/bin", "usr/bin")
 """The bindirs of Debian and Ubuntu, PGDG's RHEL packages, a source build, and RHEL itself."""
 
 
-class NoPrograms(Exception):
+class NoBinaries(Exception):
     """Raised if no installed PostgreSQL version can use the data. The message says what to do."""
 
 
-def find_programs(settings: Settings, data_version: str, root: Path = Path("/")) -> Path:
+def find_bindir(settings: Settings, data_version: str, root: Path = Path("/")) -> Path:
     """Return the bindir for data of this major version, or that of the newest version if there are no data.
 
-    The data determine the version, so installing a newer one changes nothing. Raises NoPrograms.
+    The data determine the version, so installing a newer one changes nothing. Raises NoBinaries.
     """
     directories = [Path(settings.program_folder)] if settings.program_folder else _usual_directories(root)
     installed = {_version_in(directory): directory for directory in reversed(directories)}
-    wanted = (data_version,) if data_version else reversed(VERSIONS)
+    wanted = (data_version,) if data_version else reversed(SUPPORTED_VERSIONS)
     for version in wanted:
-        if version in VERSIONS and version in installed:
+        if version in SUPPORTED_VERSIONS and version in installed:
             return installed[version]
-    where, supported = settings.program_folder or "this node", f"PostgreSQL {VERSIONS[0]} to {VERSIONS[-1]}"
+    where, supported = (
+        settings.program_folder or "this node",
+        f"PostgreSQL {SUPPORTED_VERSIONS[0]} to {SUPPORTED_VERSIONS[-1]}",
+    )
     if not data_version:
-        raise NoPrograms(f"{where} has none of {supported}; install it, or set program_folder")
+        raise NoBinaries(f"{where} has none of {supported}; install it, or set program_folder")
     has = f"{settings.data_folder} has data of PostgreSQL {data_version}"
-    if data_version in VERSIONS:
-        raise NoPrograms(f"{has}, but {where} does not have this version; install it, or set program_folder")
-    raise NoPrograms(
+    if data_version in SUPPORTED_VERSIONS:
+        raise NoBinaries(f"{has}, but {where} does not have this version; install it, or set program_folder")
+    raise NoBinaries(
         f"{has}, but this type needs {supported}; upgrade them with pg_upgrade, or set another data_folder"
     )
 

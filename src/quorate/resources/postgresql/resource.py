@@ -25,24 +25,24 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import report_waiting, wait_with_progress
 from quorate.resources.postgresql import statements
 from quorate.resources.postgresql.backups.backups import Backups
-from quorate.resources.postgresql.changes import Changes
+from quorate.resources.postgresql.changes import Reconfigurer
 from quorate.resources.postgresql.copies import Rebuilder
 from quorate.resources.postgresql.crash import find_crash
 from quorate.resources.postgresql.disk_check import DiskCheck
 from quorate.resources.postgresql.folders import Directories, data_version
-from quorate.resources.postgresql.full_disk import FullDisk
-from quorate.resources.postgresql.history import HistoryArchive, file_name
-from quorate.resources.postgresql.lag import Stall
-from quorate.resources.postgresql.log_end import ServerLog
+from quorate.resources.postgresql.full_disk import FullDiskPolicy
+from quorate.resources.postgresql.history import HistoryArchiver, history_file_name
+from quorate.resources.postgresql.lag import StallDetector
+from quorate.resources.postgresql.log_end import WalInspector
 from quorate.resources.postgresql.logins import Logins
 from quorate.resources.postgresql.manifest import MANIFEST, Settings
-from quorate.resources.postgresql.members import Members
+from quorate.resources.postgresql.members import SyncStandbys
 from quorate.resources.postgresql.new_database import create_database
 from quorate.resources.postgresql.older_copy import check_recovered, stale_data_error
-from quorate.resources.postgresql.programs import NoPrograms, find_programs
-from quorate.resources.postgresql.server import STANDBY_MARK, TELLS_TIMELINE, Server, ports_of
+from quorate.resources.postgresql.programs import NoBinaries, find_bindir
+from quorate.resources.postgresql.server import REPLICATION_CONNECTION, STANDBY_MARKER, Server, server_ports
 from quorate.resources.postgresql.session import QueryFailed
-from quorate.resources.postgresql.setting import LoadedSetting
+from quorate.resources.postgresql.setting import LiveConfig
 from quorate.resources.postgresql.slots import Slots
 from quorate.resources.postgresql.trial import check_values
 from quorate.resources.program_checks import check_program
@@ -61,9 +61,9 @@ IS_ALIVE_TIMEOUT_S: Final = 3.0
 
 With seven runnable processes per CPU, a server needed at most 0.3 s."""
 INTERVAL_S: Final = 0.01
-SLOTS_S: Final = 10.0
+SLOT_CHECK_INTERVAL_S: Final = 10.0
 """The interval between checks that a standby has synchronized all logical slots."""
-BEFORE_PROMOTION: Final = read_script(__file__, "before-promotion", STANDBY_MARK=STANDBY_MARK)
+BEFORE_PROMOTION: Final = read_script(__file__, "before-promotion", STANDBY_MARK=STANDBY_MARKER)
 
 
 class Postgresql(ReplicatedType):
@@ -76,8 +76,8 @@ class Postgresql(ReplicatedType):
         """Check that this node has the user and the required PostgreSQL version, and validate the settings."""
         settings = self.read_settings(Settings)
         try:
-            programs = find_programs(settings, data_version(settings))
-        except (NoPrograms, OSError) as problem:
+            programs = find_bindir(settings, data_version(settings))
+        except (NoBinaries, OSError) as problem:
             words = f"PostgreSQL can use {settings.data_folder}"
             return (
                 NodeCheck(code="data_version", words=words, passed=False, reason=str(problem), property="data_folder"),
@@ -86,7 +86,7 @@ class Postgresql(ReplicatedType):
         values = await check_values(settings, server)
         return (
             *check_program("program_folder", str(server), settings.user),
-            await ports_of(settings).node_check(),
+            await server_ports(settings).node_check(),
             *values,
         )
 
@@ -100,22 +100,22 @@ class Postgresql(ReplicatedType):
             settings,
             directories.run,
             self._on_exit,
-            lambda: directories.programs,
+            lambda: directories.bindir,
             lambda: directories.version,
         )
         self._logins = Logins(self.context, self._server)
-        self._setting = LoadedSetting(self.context, self._directories, self._server, self._logins)
-        self._members = Members(self.context, self._server, self._setting)
-        self._log = ServerLog(self._server)
+        self._config = LiveConfig(self.context, self._directories, self._server, self._logins)
+        self._sync_standbys = SyncStandbys(self.context, self._server, self._config)
+        self._wal = WalInspector(self._server)
         self._backups = Backups(self.context, self._directories, self._server, lambda: self.read_settings(Settings))
         self._rebuilder = Rebuilder(self.context, self._directories, self._server, self._logins)
-        self._disk = FullDisk(self.context, self._directories, self._server)
+        self._disk = FullDiskPolicy(self.context, self._directories, self._server)
         self._disk_check = DiskCheck(self.context, self._server)
-        self._changes = Changes(self._directories, self._server, self._setting, lambda: self.own_file)
+        self._reconfigurer = Reconfigurer(self._directories, self._server, self._config, lambda: self.own_file)
         self._slots = Slots(self.context, self._server)
-        self._stall = Stall(running_time_s())
+        self._stall = StallDetector(running_time_s())
         self._slot_problem, self._slots_due_s = "", 0.0
-        self._is_primary = self._stands_by = False
+        self._is_primary = self._is_standby = False
         """Whether the server runs on complete data, as primary or as standby."""
         self._is_sealed = False
         """True if the standby is guaranteed to receive no WAL."""
@@ -140,7 +140,7 @@ class Postgresql(ReplicatedType):
     @override
     async def control(self, verb: str, body: Json) -> Json:
         """Start a backup or restore job, or return its progress."""
-        return await self._backups.job(body) if verb == JOB_VERB else await super().control(verb, body)
+        return await self._backups.handle_job(body) if verb == JOB_VERB else await super().control(verb, body)
 
     # ---------------------------------------------------------------- data
 
@@ -155,13 +155,13 @@ class Postgresql(ReplicatedType):
         await self.terminate()
         settings = await self._renew_settings()
         await self._server.require_unused(settings)
-        if (await self._directories.look(settings)).has_diverged:  # the administrator has chosen these data
-            await self._server.run("/bin/rm", f"{settings.data_folder}/{STANDBY_MARK}")
-        if not (await self._directories.look(settings)).usable:
+        if (await self._directories.inspect(settings)).has_diverged:  # the administrator has chosen these data
+            await self._server.run("/bin/rm", f"{settings.data_folder}/{STANDBY_MARKER}")
+        if not (await self._directories.inspect(settings)).usable:
             await create_database(self.context, self._directories, self._server)
             return
         if (await self._server.control_data()).was_standby:
-            await self._setting.write()
+            await self._config.write()
             await self._rebuilder.leave_standby_mode()
         if await self._stopped_position() is None:
             raise ResourceFailed(
@@ -178,13 +178,13 @@ class Postgresql(ReplicatedType):
         settings = self._server.settings = self.read_settings(Settings)
         for directory in {settings.data_folder, adoption.folder}:
             await self._server.require_unused(settings, directory)
-        used = await self._backups.other_data.put_in_place(settings, adoption)
+        used = await self._backups.other_data.adopt(settings, adoption)
         await self._renew_settings()
         await self.seal()
         while self._sealed_at is None and await self._standby_position() is None:
             report_waiting(self.context, "replaying the WAL")
-            if self._log.refusal or not self._server.running:
-                reason = self._log.refusal or await self._server.why_not_started()
+            if self._wal.refusal or not self._server.running:
+                reason = self._wal.refusal or await self._server.startup_error()
                 raise ResourceFailed(f"PostgreSQL does not start with the adopted data: {reason}")
         assert self._sealed_at is not None
         return self._sealed_at.data, used
@@ -192,12 +192,12 @@ class Postgresql(ReplicatedType):
     async def _discard_previous_data(self, primary: Replica) -> None:
         """Discard data from before an adoption, but only once a primary is running with the adopted data."""
         settings, other = self.read_settings(Settings), self._backups.other_data
-        if await other.is_given_up(settings, self.given_up):
+        if await other.is_discarded(settings, self.given_up):
             self._server.settings = settings
-            await self._setting.write()
+            await self._config.write()
             if await self._rebuilder.query_state(primary) is None:
-                raise ResourceFailed(self._rebuilder.refusal or self._rebuilder.silence)
-            await other.give_up(settings)
+                raise ResourceFailed(self._rebuilder.refusal or self._rebuilder.query_error)
+            await other.discard(settings)
 
     @override
     async def rebuild(self, primary: Replica) -> None:
@@ -206,39 +206,39 @@ class Postgresql(ReplicatedType):
         await self.offline()
         await self._backups.before_rebuild()
         await self._server.require_unused(self.read_settings(Settings))
-        await ports_of(self.read_settings(Settings)).require_free()  # otherwise every rebuild would be wasted
+        await server_ports(self.read_settings(Settings)).require_free()  # otherwise every rebuild would be wasted
         await self._discard_previous_data(primary)
         settings = await self._renew_settings()
-        await self._setting.write()
+        await self._config.write()
         tablespaces = await self._rebuilder.check(primary)
         with self._rebuilder.attempt(primary):
             query_primary, after_adoption = partial(self._rebuilder.query_state, primary), bool(self.given_up)
             await self._rebuilder.replace(
                 primary, tablespaces, lambda: self._backups.seed_replica(query_primary, after_adoption=after_adoption)
             )
-            await self._changes.look_at_programs(settings)  # the copied data determine the version
-            await self._setting.write(primary)
+            await self._reconfigurer.record_binaries(settings)  # the copied data determine the version
+            await self._config.write(primary)
             await self._server.start(standby=True)
             # The copied files become consistent only by replaying the primary's WAL.
             self._rebuilder.progress = "replaying the WAL of the primary"
-            await wait_with_progress(self.context, self._rebuilder.progress, self._become_whole(primary))
+            await wait_with_progress(self.context, self._rebuilder.progress, self._wait_until_consistent(primary))
         await self._directories.mark_complete(settings)
-        self._stands_by, self._is_sealed, self._sealed_at = True, False, None
+        self._is_standby, self._is_sealed, self._sealed_at = True, False, None
         self._begin_to_follow(primary)
 
     def _begin_to_follow(self, primary: Replica | None) -> None:
         self._followed, self._fits, self._streams = primary, True, False
-        self._stall, self._slot_problem, self._slots_due_s = Stall(running_time_s()), "", 0.0
+        self._stall, self._slot_problem, self._slots_due_s = StallDetector(running_time_s()), "", 0.0
 
-    async def _become_whole(self, primary: Replica) -> None:
+    async def _wait_until_consistent(self, primary: Replica) -> None:
         """Wait until a rebuilt standby is consistent. That can take long, and the keys may be rotated meanwhile."""
         while True:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(READY_TIMEOUT_S):
                     return await self._server.wait_until_ready()
             await self._rebuilder.query_state(primary)
-            await self._setting.write_credentials()
-            if await self._server.misses_log():
+            await self._config.write_credentials()
+            if await self._server.is_missing_wal():
                 raise ResourceFailed(f"{primary.node} has removed WAL that the base backup needs; raise wal_keep_size")
 
     # ---------------------------------------------------------------- standby
@@ -248,11 +248,11 @@ class Postgresql(ReplicatedType):
         """Run the server as a standby, and follow the primary if the standby can catch up from it."""
         if primary is not None:
             self._disk.stop_withholding()
-        if not self._stands_by or self._has_other_port:
+        if not self._is_standby or self._has_other_port:
             await self.offline()
         if not self._server.running:
             await self._start_standby()
-        elif self._setting.current.primary != primary:
+        elif self._config.current.primary != primary:
             await self.seal()  # only then is this replica's position exact
         self._begin_to_follow(primary)
         with contextlib.suppress(TimeoutError):
@@ -274,31 +274,31 @@ class Postgresql(ReplicatedType):
         """Start the server as a standby without a primary."""
         await self._directories.require_usable(await self._renew_settings())
         await self._server.require_unused(self._server.settings)  # after `pg_ctl restart`, it reads the same files
-        await self._setting.write(readers=True)
+        await self._config.write(readers=True)
         await self._server.start(standby=True)
-        self._stands_by, self._is_sealed, self._sealed_at = True, True, None
+        self._is_standby, self._is_sealed, self._sealed_at = True, True, None
 
     async def _follow(self) -> bool:
         """Follow the primary if this replica can catch up from it. Return False if that is not known yet."""
         if self._followed is not None:
             if not self._server.running:
-                raise ResourceFailed(f"the standby has exited: {await self._server.why_not_started()}")
+                raise ResourceFailed(f"the standby has exited: {await self._server.startup_error()}")
             position = self._sealed_at or await self._standby_position()
             if position is None:
                 return False
             if (primary := await self._rebuilder.query_state(self._followed)) is None:
                 return False
             self._fits = primary.can_continue(position)
-            await self._setting.write_credentials()  # the primary has just accepted them
+            await self._config.write_credentials()  # the primary has just accepted them
         source, login = (self._followed, self._logins.accepted) if self._fits and self._followed else (None, None)
-        wanted = replace(self._setting.current, primary=source, login=login, admits_clients=self._fits)
+        wanted = replace(self._config.current, primary=source, login=login, admits_clients=self._fits)
         wanted = replace(wanted, syncs_slots=self._server.syncs_slots)
-        if not self._setting.is_used(wanted):
+        if not self._config.is_active(wanted):
             self._is_sealed, self._sealed_at = False, None
             try:
-                if source is not None and self._setting.current.primary is None:
+                if source is not None and self._config.current.primary is None:
                     await self._slots.drop_left_over()
-                await self._setting.load(wanted)
+                await self._config.load(wanted)
             except QueryFailed:
                 return False
         return True
@@ -307,20 +307,20 @@ class Postgresql(ReplicatedType):
     async def seal(self) -> None:
         """Stop the standby from receiving WAL. From now on, it cannot log in to any primary."""
         self._followed, self._streams = None, False
-        if not self._stands_by:
+        if not self._is_standby:
             await self.offline()
         if self._server.running:
             if self._is_sealed:
                 return
             try:
-                await self._setting.load(replace(self._setting.current, primary=None, login=None))
+                await self._config.load(replace(self._config.current, primary=None, login=None))
                 await self._server.query(statements.AWAIT_RECEIVER_EXIT)
             except QueryFailed:  # it is still replaying WAL
                 await self._server.kill()
             else:
                 self._is_sealed, self._sealed_at = True, None
                 return
-        self._misses_data = not (await self._directories.look(self._server.settings)).usable
+        self._misses_data = not (await self._directories.inspect(self._server.settings)).usable
         if not self._misses_data:
             await self._server.require_unused(self._server.settings)
             # A stopped server receives no WAL. Start it only if its position cannot be read otherwise.
@@ -332,17 +332,17 @@ class Postgresql(ReplicatedType):
     async def fits(self) -> bool:
         """Return False if the data are incomplete, or if the standby cannot catch up from its primary."""
         if not self._server.running:
-            return (await self._directories.look(self._server.settings)).usable
-        is_current = self._streams and self._logins.is_final(self._setting.current.login)
+            return (await self._directories.inspect(self._server.settings)).usable
+        is_current = self._streams and self._logins.is_final(self._config.current.login)
         if self._fits and self._followed is not None and not is_current:
             await self._follow()  # the primary may have removed needed WAL, or the keys were rotated
         elif self._followed is not None and self._server.syncs_slots and running_time_s() >= self._slots_due_s:
-            self._slots_due_s = running_time_s() + SLOTS_S
+            self._slots_due_s = running_time_s() + SLOT_CHECK_INTERVAL_S
             with contextlib.suppress(QueryFailed):
                 self._slot_problem = await self._slots.unsynced_slots(
                     await self._rebuilder.failover_slots(self._followed)
                 )
-        if self._followed is not None and self._stall.is_hopeless(self._rebuilder.silence, running_time_s()):
+        if self._followed is not None and self._stall.needs_rebuild(self._rebuilder.query_error, running_time_s()):
             self._fits = False
         return self._fits
 
@@ -352,22 +352,22 @@ class Postgresql(ReplicatedType):
     async def position(self) -> ReplicaPosition | None:
         """Return the position of the newest WAL record. Restart a standby that has exited."""
         if not self._is_primary:
-            await self._backups.watch()
-        if not self._is_primary and await self._disk.is_leaving():
+            await self._backups.step_as_standby()
+        if not self._is_primary and await self._disk.withholds_position():
             return None
         if self._misses_data and not self._server.running:
             await self.seal()
-        if self._stands_by and not self._server.running:
-            self._start_problem = f"the standby has exited: {await self._server.why_not_started()}"
-        if self._stands_by and self._server.running and (reason := await self._reason_to_stop()):
+        if self._is_standby and not self._server.running:
+            self._start_problem = f"the standby has exited: {await self._server.startup_error()}"
+        if self._is_standby and self._server.running and (reason := await self._reason_to_stop()):
             self.context.log(f"stopping the standby, because {reason}")
             self._sealed_at = None
             await self._server.stop()
         if self._server.running:
             if self._is_primary:
-                return await self._log.end_of_primary()
-            return (self._sealed_at or await self._standby_position()) if self._stands_by else None
-        if self._stands_by:
+                return await self._wal.end_of_primary()
+            return (self._sealed_at or await self._standby_position()) if self._is_standby else None
+        if self._is_standby:
             try:
                 if self._followed is not None:
                     await self._rebuilder.create_tablespaces(self._followed)
@@ -375,32 +375,32 @@ class Postgresql(ReplicatedType):
             except ResourceProblem as problem:
                 self._start_problem = f"the standby cannot be started again: {problem}"
             return None
-        if self._sealed_at is None and (await self._directories.look(self._server.settings)).usable:
+        if self._sealed_at is None and (await self._directories.inspect(self._server.settings)).usable:
             return await self._stopped_position()
         return self._sealed_at
 
     async def _reason_to_stop(self) -> str:
         """Return why the running standby must restart, or "". Also apply changed properties to it."""
-        found = await self._directories.look(self._server.settings)
+        found = await self._directories.inspect(self._server.settings)
         if not found.usable:  # PostgreSQL itself notices missing data only after a minute
             return "somebody has promoted it" if found.has_diverged else "its data are missing"
         wanted, primary = self.read_settings(Settings), self._followed
         if self._has_other_port and primary is not None and await self._rebuilder.responds_at(primary, wanted):
             return "the primary uses another port"
         if (
-            self._log.refusal
-            and not self._changes.problem
-            and (self._changes.pending or wanted != self._server.settings)
+            self._wal.refusal
+            and not self._reconfigurer.problem
+            and (self._reconfigurer.pending or wanted != self._server.settings)
         ):
             return "it does not respond, and its properties have changed"
         if self._sealed_at is None and await self._server.needs_higher_limits():
             return "its WAL needs higher limits, such as max_connections"
         with contextlib.suppress(QueryFailed):
-            await self._setting.check()
-            await self._setting.load_credentials()
+            await self._config.check()
+            await self._config.load_credentials()
             if primary is not None:  # otherwise a failover may wait for this replica
-                await self._changes.step(wanted)
-        return "ALTER SYSTEM has changed its replication settings" if self._setting.was_overridden else ""
+                await self._reconfigurer.step(wanted)
+        return "ALTER SYSTEM has changed its replication settings" if self._config.was_overridden else ""
 
     async def _stopped_position(self) -> ReplicaPosition | None:
         try:
@@ -409,11 +409,11 @@ class Postgresql(ReplicatedType):
             await self._server.kill()
 
     async def _standby_position(self) -> ReplicaPosition | None:
-        state = await self._log.end_of_standby(follows=self._setting.current.primary is not None)
+        state = await self._wal.end_of_standby(follows=self._config.current.primary is not None)
         if state is None:
             return None
-        self._streams, self._start_problem = state.streams, ""
-        self._stall.note(state, running_time_s())
+        self._streams, self._start_problem = state.is_streaming, ""
+        self._stall.record(state, running_time_s())
         self._sealed_at = state.position if self._is_sealed else None
         return state.position
 
@@ -426,7 +426,7 @@ class Postgresql(ReplicatedType):
         if promotion is None:
             raise CannotComeOnlineAnywhere("the cluster has not chosen this replica as primary")
         await self._disk.before_start()
-        if not self._stands_by or self._has_other_port or await self._server.listening_fault():
+        if not self._is_standby or self._has_other_port or await self._server.listening_fault():
             await self.offline()
         previous = await self._sealed_generation() if self._server.running else await self._start_as(promotion)
         try:
@@ -434,8 +434,8 @@ class Postgresql(ReplicatedType):
             if self._server.raised_limits:  # only a server that starts as primary can lower them
                 await self.offline()
                 end = await self._promote(promotion.generation, await self._start_as(promotion))
-            await self._changes.step(self.read_settings(Settings))
-            await self._members.admit_clients(promotion.members, promotion.copies, end)
+            await self._reconfigurer.step(self.read_settings(Settings))
+            await self._sync_standbys.admit_clients(promotion.members, promotion.copies, end)
         except QueryFailed as problem:
             raise ResourceFailed(f"this replica did not become primary: {problem}") from problem
 
@@ -457,76 +457,78 @@ class Postgresql(ReplicatedType):
         control = await self._server.control_data()
         if control.position is not None and control.position.order < promotion.reached:
             raise stale_data_error(self._server)
-        await self._setting.write()
+        await self._config.write()
         was_primary = control.generation == promotion.generation and not control.was_standby
         await self._server.start(standby=not was_primary)
         await wait_with_progress(self.context, "replaying the WAL", self._server.wait_until_ready())
         if control.position is None:
-            check = check_recovered(self._server, self._log, promotion.reached, standby=not was_primary)
+            check = check_recovered(self._server, self._wal, promotion.reached, standby=not was_primary)
             await wait_with_progress(self.context, "replaying the WAL", check)
         return control.generation
 
     async def _promote(self, generation: int, previous: int) -> int:
         """Promote the server, with commits still blocked. Return the LSN after a change of the new generation."""
-        self._is_primary, self._stands_by, self._followed, self._primary_problem = True, False, None, ""
-        self._history = HistoryArchive(self.context, self._server, generation)
+        self._is_primary, self._is_standby, self._followed, self._primary_problem = True, False, None, ""
+        self._history = HistoryArchiver(self.context, self._server, generation)
         if previous > generation:
             raise CannotComeOnlineAnywhere(
                 f"the database has the timeline {previous}, so the generation {generation} is too low"
             )
-        unused = (file_name(number) for number in range(previous + 1, generation))
+        unused = (history_file_name(number) for number in range(previous + 1, generation))
         end = await self._server.run(*shell_command(BEFORE_PROMOTION, self._server.settings.data_folder, *unused))
         if end.exit_code != 0:
             raise ResourceFailed(f"the promotion cannot be prepared: {end.text}")
-        await self._setting.load_credentials()
+        await self._config.load_credentials()
         await self._backups.before_promotion()
         role = self._logins.begin_as_primary(generation)
-        self._server.disconnect(TELLS_TIMELINE)  # a primary lists such sessions among its standbys
-        return await self._setting.hold_back(
-            statements.TERMINATE_READERS, statements.promote(generation), *role, closes=True
+        self._server.disconnect(REPLICATION_CONNECTION)  # a primary lists such sessions among its standbys
+        return await self._config.block_commits(
+            statements.TERMINATE_READERS, statements.promote(generation), *role, reject_clients=True
         )
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:
         """Change the synchronous standbys."""
         try:
-            await self._setting.check()
-            await self._members.use(members, copies)
+            await self._config.check()
+            await self._sync_standbys.configure(members, copies)
         except QueryFailed as problem:
             raise ResourceFailed(f"the replication setting was not changed: {problem}") from problem
-        state = await self._log.state()
-        if state is None or state.on_disk is None:
+        state = await self._wal.state()
+        if state is None or state.flush_lsn is None:
             raise ResourceFailed("PostgreSQL does not respond any more")
-        return ReplicaPosition(state.data, (state.generation, state.on_disk))
+        return ReplicaPosition(state.system_id, (state.generation, state.flush_lsn))
 
     @override
     async def followers(self) -> Mapping[str, tuple[int, ...]]:
         """Return the standbys that have caught up. Also run the primary's housekeeping, which is due every second."""
         assert self.promotion is not None
         try:
-            followers = await self._members.followers()
-            weak = ", ".join(words for (words,) in await self._server.query(statements.WEAK_COMMITS))
+            followers = await self._sync_standbys.followers()
+            weak = ", ".join(words for (words,) in await self._server.query(statements.ASYNC_COMMIT_OVERRIDES))
         except QueryFailed as problem:
             raise ResourceFailed(f"PostgreSQL does not respond: {problem}") from problem
         self._disk_check.step()
-        await self._backups.step()
+        await self._backups.step_as_primary()
         problems = [weak and f"a failover can lose acknowledged commits, because {weak}"]
         for work, harm in (
             (self._renew_logins, "the certificates of the replicas cannot be renewed"),
             (self._history.step, "the archive may lack history files that a restore needs"),
-            (lambda: self._changes.step(self.read_settings(Settings)), "changed properties cannot be loaded"),
+            (lambda: self._reconfigurer.step(self.read_settings(Settings)), "changed properties cannot be loaded"),
             (self._slots.step_as_primary, "the slots cannot be checked"),
         ):
             try:
                 problems.append(await work() or "")
             except (QueryFailed, ResourceFailed) as problem:  # the standbys are still in sync
                 problems.append(f"{harm}: {problem}")
-        self._primary_problem = "; ".join(filter(None, (*problems, self._changes.problem, self._changes.start_fault)))
-        return {node: (self.promotion.generation, place) for node, place in followers.items()}
+        self._primary_problem = "; ".join(
+            filter(None, (*problems, self._reconfigurer.problem, self._reconfigurer.start_fault))
+        )
+        return {node: (self.promotion.generation, lsn) for node, lsn in followers.items()}
 
     async def _renew_logins(self) -> str:
         """Renew the credentials. Return any problem with the replication logins, or ""."""
-        await self._setting.load_credentials()
+        await self._config.load_credentials()
         problem = await self._logins.problem()
         await self._logins.step_as_primary()
         return problem
@@ -534,30 +536,30 @@ class Postgresql(ReplicatedType):
     @override
     def details(self) -> ReplicaDetails:
         """Return the lags that a primary has measured or the progress of a standby, and what is pending a restart."""
-        raised = (name for name in self._server.raised_limits if name not in self._changes.pending)
-        pending = (*raised, *self._changes.pending) if self._server.running else ()
+        raised = (name for name in self._server.raised_limits if name not in self._reconfigurer.pending)
+        pending = (*raised, *self._reconfigurer.pending) if self._server.running else ()
         details = ReplicaDetails(pending=pending, backups=self._backups.times, backup_problem=self._backups.problem)
         if self._is_primary:
-            return replace(details, lags=self._members.lags.of)
-        follows = self._stands_by and self._followed is not None and self._fits
-        stall = self._stall.reason(self._rebuilder.silence, running_time_s()) if follows else ""
-        if self._rebuilder.progress and not self._stands_by:  # a rebuild waits for the primary too
-            stall = self._rebuilder.silence
-        fault = self._changes.start_fault
+            return replace(details, lags=self._sync_standbys.lags.by_node)
+        follows = self._is_standby and self._followed is not None and self._fits
+        stall = self._stall.reason(self._rebuilder.query_error, running_time_s()) if follows else ""
+        if self._rebuilder.progress and not self._is_standby:  # a rebuild waits for the primary too
+            stall = self._rebuilder.query_error
+        fault = self._reconfigurer.start_fault
         return replace(details, stall=stall, progress=self._rebuilder.progress, start_fault=fault)
 
     @override
     def problem(self) -> str:
         """Return why a standby does not respond or follow, or what endangers a primary's commits."""
         if self._is_primary:
-            return self._members.problem or self._primary_problem
-        if not self._stands_by:
+            return self._sync_standbys.problem or self._primary_problem
+        if not self._is_standby:
             return ""
         is_refused = self._followed is not None and not self._streams
         refusal = self._rebuilder.refusal if is_refused else ""
-        changes = self._changes.problem or self._changes.start_fault
+        changes = self._reconfigurer.problem or self._reconfigurer.start_fault
         slots = "" if self.details().stall else self._slot_problem  # a stall also blocks slot synchronization
-        return self._log.refusal or self._start_problem or refusal or changes or slots
+        return self._wal.refusal or self._start_problem or refusal or changes or slots
 
     @override
     async def offline(self) -> None:
@@ -565,7 +567,7 @@ class Postgresql(ReplicatedType):
         if self._is_primary and self._server.running:
             with contextlib.suppress(QueryFailed):  # shortens the shutdown while clients can still work
                 await wait_with_progress(self.context, "writing to the disk", self._server.query("CHECKPOINT"))
-        self._is_primary, self._stands_by, self._sealed_at = False, False, None
+        self._is_primary, self._is_standby, self._sealed_at = False, False, None
         self._disk_check.stop()
         await self._backups.stop_primary()
         if not await self._server.stop():
@@ -574,7 +576,7 @@ class Postgresql(ReplicatedType):
     @override
     async def terminate(self) -> None:
         """Kill all processes of the server."""
-        self._is_primary, self._stands_by, self._sealed_at = False, False, None
+        self._is_primary, self._is_standby, self._sealed_at = False, False, None
         self._disk_check.stop()
         if self._exit_report is not None:
             self._exit_report.cancel()
@@ -589,11 +591,13 @@ class Postgresql(ReplicatedType):
             and not self._disk_check.fault()
             and await self._server.accepts_clients(LOOKS_ALIVE_TIMEOUT_S)
         )
-        return accepts and (await self._directories.look(self._server.settings)).usable and not await self._disk.check()
+        return (
+            accepts and (await self._directories.inspect(self._server.settings)).usable and not await self._disk.check()
+        )
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the server accepts new connections and answers queries. `FullDisk` handles a full disk."""
+        """Return True if the server accepts new connections and answers queries. `FullDiskPolicy` handles a full disk."""
         if not self._server.running:
             await self._report_exit()
             return False
@@ -606,19 +610,19 @@ class Postgresql(ReplicatedType):
         return True
 
     async def _check_server(self) -> None:
-        if not (await self._directories.look(self._server.settings)).usable:
+        if not (await self._directories.inspect(self._server.settings)).usable:
             raise ResourceFailed(f"the data in {self._server.settings.data_folder} are missing")
         if not await self._server.accepts_clients(IS_ALIVE_TIMEOUT_S):
             raise ResourceFailed("the main process of PostgreSQL hangs, so clients cannot connect")
         if fault := await self._server.listening_fault():
             raise ResourceFailed(fault)
         try:
-            counted = await self._server.query(statements.COUNTED_REPLICAS)
+            counted = await self._server.query(statements.SYNC_STANDBYS)
         except QueryFailed as problem:
             raise ResourceFailed(f"PostgreSQL does not respond: {problem}") from problem
-        self._disk_check.react(has_successor=bool(counted))
+        self._disk_check.handle_fault(has_successor=bool(counted))
         if await self._disk.check():
-            self._disk.react(has_successor=bool(counted))
+            self._disk.handle_full(has_successor=bool(counted))
 
     async def _report_exit(self) -> None:
         kind, why = await find_crash(self._directories.run, Path(self._server.settings.data_folder)) or ("general", "")
@@ -633,5 +637,8 @@ class Postgresql(ReplicatedType):
 
     async def _renew_settings(self) -> Settings:
         """Re-read the properties. The server must be stopped."""
-        self._server.settings, self._misses_data = await self._changes.before_start(self.read_settings(Settings)), False
+        self._server.settings, self._misses_data = (
+            await self._reconfigurer.before_start(self.read_settings(Settings)),
+            False,
+        )
         return self._server.settings

@@ -17,14 +17,14 @@ from pathlib import Path
 from typing import Final, Literal
 
 from quorate.resources.existing_data import require_no_server
-from quorate.resources.long_steps import wait_with_progress, within
-from quorate.resources.postgresql.configuration import MAIN, SOCKET_DIRECTORY, fixed_values, local_connection
+from quorate.resources.long_steps import wait_with_progress, with_timeout
+from quorate.resources.postgresql.configuration import MAIN_CONF, SOCKET_DIRECTORY, fixed_values, local_conninfo
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.own_settings import OWN_SETTINGS
-from quorate.resources.postgresql.positions import LIMITS, ControlData, read_control_data
+from quorate.resources.postgresql.own_settings import MANAGED_SETTINGS
+from quorate.resources.postgresql.positions import STANDBY_LIMITS, ControlData, parse_control_data
 from quorate.resources.postgresql.session import QueryFailed, Row, Session
-from quorate.resources.postgresql.statements import IS_PAUSED, NO_TRANSACTION_LIMIT
-from quorate.resources.postgresql.tls import CA_FILE, MERGED_CA_FILE, files_of_administrator, server_values
+from quorate.resources.postgresql.statements import IS_PAUSED, NO_TRANSACTION_TIMEOUT
+from quorate.resources.postgresql.tls import CA_FILE, MERGED_CA_FILE, custom_tls_files, server_values
 from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, ServerPorts
 from quorate.resources.server_processes import ServerKey
 from quorate.runtime.clock import running_time_s
@@ -37,31 +37,35 @@ CALL_TIMEOUT_MS: Final = 20_000
 QUERY_TIMEOUT_S: Final = 20.0
 START_INTERVAL_S: Final = 0.005
 """The initial interval between attempts to connect to a starting server."""
-LONGEST_INTERVAL_S: Final = 0.5
+MAX_START_INTERVAL_S: Final = 0.5
 KILL_TIMEOUT_S: Final = 10.0
 """How long killed processes may take to exit. After that, they are assumed to be blocked on a disk."""
 MIN_SLOT_SYNC_VERSION: Final = "17"
 
-STANDBY_MARK: Final = "quorate.standby"
+STANDBY_MARKER: Final = "quorate.standby"
 """A marker file in a standby's data directory. The type removes it before a promotion, while PostgreSQL removes only
 `standby.signal`. So the marker on its own means that the data have changes that no primary of the cluster made."""
-USUAL_SOCKETS: Final = "/run/postgresql"
+DEFAULT_SOCKET_DIRECTORY: Final = "/run/postgresql"
 """The directory in which psql and other clients look for the socket, on Debian and on RHEL."""
 LOCK_VERSION: Final = read_script(__file__, "lock-version")
 REMOVE_OLD_LOCK: Final = read_script(__file__, "remove-old-lock")
 START: Final = read_script(
-    __file__, "start", USUAL_SOCKETS=USUAL_SOCKETS, SOCKET_FOLDER=SOCKET_DIRECTORY, STANDBY_MARK=STANDBY_MARK
+    __file__,
+    "start",
+    USUAL_SOCKETS=DEFAULT_SOCKET_DIRECTORY,
+    SOCKET_FOLDER=SOCKET_DIRECTORY,
+    STANDBY_MARK=STANDBY_MARKER,
 )
 STOP: Final = read_script(__file__, "stop")
 KILL_SILENT_CLIENTS: Final = read_script(__file__, "end-silent-clients")
-SILENT_CLIENTS_S: Final = 0.5
+SILENT_CLIENT_GRACE_S: Final = 0.5
 """How long a stop waits for clients that have connected but sent nothing."""
 KILL_ARCHIVER: Final = read_script(__file__, "end-archiver")
-ARCHIVER_S: Final = 2.0
+ARCHIVER_GRACE_S: Final = 2.0
 """How long a stop waits for the archiver after the shutdown checkpoint."""
 MERGE_CAS: Final = read_script(__file__, "join-authorities")
 READ_SETTINGS: Final = read_script(__file__, "read-settings")
-DROPPED: Final = (
+DROPPED_MESSAGES: Final = (
     "the database system is starting up",
     "waiting for WAL to become available",
     "received SIGHUP",
@@ -70,15 +74,15 @@ DROPPED: Final = (
     "will regularly poll the pg_wal",
 )
 """Server messages that are not logged. They only echo the resource's own actions, several times a second."""
-START_MESSAGES: Final = f"{SOCKET_DIRECTORY}/start.log"
+START_LOG: Final = f"{SOCKET_DIRECTORY}/start.log"
 """The file that gets a copy of the server's messages until it is ready."""
-CRASH_MESSAGE: Final = f"{SOCKET_DIRECTORY}/crash.log"
+CRASH_LOG: Final = f"{SOCKET_DIRECTORY}/crash.log"
 """The file that gets the first message, since the start, about a process killed by a signal."""
 _CRASH: Final = r"/LOG: .*\(PID [0-9]+\) was terminated by signal/"
 OOM_SCORE_ADJ: Final = -900
 """Protects the postmaster from the OOM killer, as the distributions' units do. Its children reset it to 0."""
 
-TELLS_TIMELINE: Final = "replication=database"
+REPLICATION_CONNECTION: Final = "replication=database"
 """The kind of connection on which a standby can report its timeline."""
 SSL_REQUEST: Final = struct.pack("!ii", 8, 80_877_103)
 """The SSLRequest message. A new backend responds to it before it reads anything from disk."""
@@ -131,7 +135,7 @@ class Server:
         return self._runs
 
     @property
-    def program(self) -> str:
+    def binary(self) -> str:
         """Return the path of the `postgres` binary."""
         return str(self._programs() / "postgres")
 
@@ -143,19 +147,19 @@ class Server:
     async def start(self, *, standby: bool) -> None:
         """Start the server, and return immediately. With `standby`, it stays in recovery until it is promoted."""
         await self.kill()
-        self._ports, self._start_fault = ports_of(self.settings), ""
+        self._ports, self._start_fault = server_ports(self.settings), ""
         try:
             await self._ports.require_free()
         finally:  # if a server with our data has the port, that error wins: it is no reason for a failover
-            await self.remove_old_lock()
+            await self.remove_stale_lock()
         self._limits, self.raised_limits = await self._standby_limits() if standby else ({}, {})
         await self.merge_cas()
         await self.kill()
         settings = self.settings
-        server = (self.program, "-D", settings.data_folder, "-c", f"config_file={self._directory / MAIN}")
-        copy = f"0,/ready to accept/w {self._directory / START_MESSAGES}"
-        copy += f"\n0,{_CRASH}{{\n{_CRASH}w {self._directory / CRASH_MESSAGE}\n}}"
-        filters = (f"/{'|'.join(DROPPED)}/d\n{copy}", f"/^({'|'.join(sorted(OWN_SETTINGS))}) *=/Id")
+        server = (self.binary, "-D", settings.data_folder, "-c", f"config_file={self._directory / MAIN_CONF}")
+        copy = f"0,/ready to accept/w {self._directory / START_LOG}"
+        copy += f"\n0,{_CRASH}{{\n{_CRASH}w {self._directory / CRASH_LOG}\n}}"
+        filters = (f"/{'|'.join(DROPPED_MESSAGES)}/d\n{copy}", f"/^({'|'.join(sorted(MANAGED_SETTINGS))}) *=/Id")
         arguments = (settings.data_folder, str(self._directory), "yes" if standby else "", *filters, str(settings.port))
         own = fixed_values(settings, syncs_slots=self.syncs_slots)
         values = {**own, **server_values(settings, str(self._directory)), **self.raised_limits}
@@ -163,10 +167,10 @@ class Server:
         argv = shell_command(START, *arguments, *server, *fixed)
         self._ended.clear()
         variables = {"PG_OOM_ADJUST_FILE": "/proc/self/oom_score_adj"}
-        program = Program(
+        binary = Program(
             arguments=argv, environment=variables, user=settings.user, uses_cluster=False, oom_score_adj=OOM_SCORE_ADJ
         )
-        result = await self._call(program, CALL_TIMEOUT_MS)
+        result = await self._call(binary, CALL_TIMEOUT_MS)
         if result.exit_code != 0:
             raise ResourceFailed(f"PostgreSQL was not started: {result.text}")
         assert self._sandbox is not None
@@ -180,7 +184,7 @@ class Server:
         await self._require_killed()
         await require_no_server(ServerKey("postgresql", directory or settings.data_folder, settings.user))
 
-    async def remove_old_lock(self) -> None:
+    async def remove_stale_lock(self) -> None:
         """Remove the stale lock file of a crashed server. Raise CannotComeOnlineHere if a server is running.
 
         A server changes into its directory before it writes the file. So a search after reading the file finds its
@@ -202,7 +206,7 @@ class Server:
 
     async def merge_cas(self) -> None:
         """Merge the administrator's client CAs, if any, with the resource's. Raise ResourceFailed."""
-        if given := files_of_administrator(self.settings).get("ssl_ca_file"):
+        if given := custom_tls_files(self.settings).get("ssl_ca_file"):
             files = (str(self._directory / CA_FILE), given, str(self._directory / MERGED_CA_FILE))
             result = await self.run(*shell_command(MERGE_CAS, self.settings.data_folder, *files))
             if result.exit_code != 0:
@@ -211,11 +215,11 @@ class Server:
     async def _standby_limits(self) -> tuple[Mapping[str, int], Mapping[str, int]]:
         """Return the limits that a standby needs to replay its WAL, and those that exceed the configured ones."""
         needed = (await self.control_data()).limits
-        argv = (self.program, self.settings.data_folder, str(self._directory / MAIN), *LIMITS)
+        argv = (self.binary, self.settings.data_folder, str(self._directory / MAIN_CONF), *STANDBY_LIMITS)
         result = await self.run(*shell_command(READ_SETTINGS, *argv))
         if result.exit_code != 0:
             return needed, {}  # the configuration is invalid, and the start will report why
-        configured = dict(zip(LIMITS, map(int, result.output.split()), strict=True))
+        configured = dict(zip(STANDBY_LIMITS, map(int, result.output.split()), strict=True))
         raised = {name: value for name, value in needed.items() if value > configured[name]}
         return configured | raised, raised
 
@@ -237,28 +241,28 @@ class Server:
                 await self.query("SELECT 1")
             except QueryFailed as problem:
                 if not self._runs:
-                    reason = await self.why_not_started()
+                    reason = await self.startup_error()
                     raise ResourceFailed(f"PostgreSQL exited during its start: {reason}") from problem
                 await asyncio.sleep(interval_s)
-                interval_s = min(interval_s * 1.2, LONGEST_INTERVAL_S)
+                interval_s = min(interval_s * 1.2, MAX_START_INTERVAL_S)
             else:
                 return
 
-    async def why_not_started(self) -> str:
+    async def startup_error(self) -> str:
         """Return the error with which the server exited during startup, or a pointer to the cluster log."""
-        result = await self.run("/usr/bin/tail", "--lines", "100", str(self._directory / START_MESSAGES))
+        result = await self.run("/usr/bin/tail", "--lines", "100", str(self._directory / START_LOG))
         await self.kill()
-        return self._start_fault or _reason_in(result.output) or "its messages are in the cluster log"
+        return self._start_fault or _parse_fatal(result.output) or "its messages are in the cluster log"
 
-    async def misses_log(self) -> bool:
+    async def is_missing_wal(self) -> bool:
         """Return True if a starting standby keeps requesting WAL that its primary has removed."""
-        result = await self.run("/usr/bin/tail", "--lines", "40", str(self._directory / START_MESSAGES))
+        result = await self.run("/usr/bin/tail", "--lines", "40", str(self._directory / START_LOG))
         return result.output.count("has already been removed") >= 10  # a few are normal at a timeline switch
 
     async def query(self, *statements: str, kind: str = "", timeout_s: float = QUERY_TIMEOUT_S) -> list[Row]:
         """Execute statements, and return all their rows. Raise QueryFailed.
 
-        The connection stays open until the server exits. There is one for each `kind`, such as `TELLS_TIMELINE`.
+        The connection stays open until the server exits. There is one for each `kind`, such as `REPLICATION_CONNECTION`.
         """
         rows = list[Row]()
         try:
@@ -282,11 +286,11 @@ class Server:
         """Return the persistent connection of this kind. Raise QueryFailed."""
         session = self._sessions.get(kind)
         if session is None or not session.is_open:
-            source = f"{local_connection(self.settings, str(self._directory))} {kind}"
+            source = f"{local_conninfo(self.settings, str(self._directory))} {kind}"
             session = self._sessions[kind] = await self._open_session(source)
             self.start_result = "answered"
             if not kind:
-                await session.execute(NO_TRANSACTION_LIMIT)
+                await session.execute(NO_TRANSACTION_TIMEOUT)
         return session
 
     async def _open_session(self, source: str) -> Session:
@@ -327,7 +331,7 @@ class Server:
         result = await self.run("pg_controldata", self.settings.data_folder)
         if result.exit_code != 0:
             raise ResourceFailed(f"the state of the database cannot be read: {result.text}")
-        return read_control_data(result.output)
+        return parse_control_data(result.output)
 
     async def stop(self) -> bool:
         """Stop the server cleanly. Return False if it timed out and was killed.
@@ -347,7 +351,7 @@ class Server:
             self._context.log(f"the main process of PostgreSQL cannot be reached: {refusal}", level="warning")
             await self.kill()
             return False
-        ended = within(self.settings.stop_limit_ms / 1000, self._wait_for_exit())
+        ended = with_timeout(self.settings.stop_limit_ms / 1000, self._wait_for_exit())
         try:
             await wait_with_progress(self._context, "waiting until the replicas have everything", ended)
         except TimeoutError:
@@ -360,15 +364,15 @@ class Server:
         waited_s = 0.0
         while not self._ended.is_set():
             try:
-                async with asyncio.timeout(SILENT_CLIENTS_S):
+                async with asyncio.timeout(SILENT_CLIENT_GRACE_S):
                     await self._ended.wait()
             except TimeoutError:
                 with contextlib.suppress(HoldRefused, ResourceFailed):  # the stop then only takes longer
-                    await self.run(*shell_command(KILL_SILENT_CLIENTS, f"{self._socket}.lock", self.program))
-                    if waited_s >= ARCHIVER_S:
+                    await self.run(*shell_command(KILL_SILENT_CLIENTS, f"{self._socket}.lock", self.binary))
+                    if waited_s >= ARCHIVER_GRACE_S:
                         await self.run(*shell_command(KILL_ARCHIVER, self.settings.data_folder))
                     elif (await self.control_data()).is_shut_down:
-                        waited_s += SILENT_CLIENTS_S
+                        waited_s += SILENT_CLIENT_GRACE_S
 
     async def kill(self) -> None:
         """Kill the server and all programs in its sandbox.
@@ -394,12 +398,12 @@ class Server:
         if not await self._wait_for_killed():
             raise CannotComeOnlineHere("processes of PostgreSQL cannot exit, because they wait for a disk that hangs")
 
-    async def _call(self, program: Program, timeout_ms: int) -> CallEnd:
+    async def _call(self, binary: Program, timeout_ms: int) -> CallEnd:
         await self._require_killed()
         try:
             if self._sandbox is None:
                 self._sandbox = await self._context.processes.open_sandbox(self._on_empty, sees_machine=True)
-            return await self._sandbox.call(program, limit_ms=timeout_ms)
+            return await self._sandbox.call(binary, limit_ms=timeout_ms)
         except CannotStart as problem:
             raise ResourceFailed(str(problem)) from problem
 
@@ -410,7 +414,7 @@ class Server:
             self._on_end()
 
 
-def ports_of(settings: Settings) -> ServerPorts:
+def server_ports(settings: Settings) -> ServerPorts:
     """Return the addresses and port on which the server must listen."""
     hosts = [word.strip(' "') for entry in settings.listen_addresses for word in entry.split(",")]
     return ServerPorts((ALL_IPV4, ALL_IPV6) if "*" in hosts else hosts, settings.port)
@@ -437,7 +441,7 @@ async def accepts_clients(socket_path: str, user: str, timeout_s: float) -> bool
         return False
 
 
-def _reason_in(messages: str) -> str:
+def _parse_fatal(messages: str) -> str:
     """Return the fatal message with which the server exited, including its details, or "" if there is none."""
     lines = messages.splitlines()
     ends = [number for number, line in enumerate(lines) if _LAST_MESSAGE.search(line)]

@@ -41,12 +41,12 @@ class Session:
         connection.notice_handler = self._on_warning
 
     @classmethod
-    async def open(cls, source: str) -> Session:
-        """Connect to the server in the conninfo string `source`. Raise QueryFailed."""
+    async def open(cls, conninfo: str) -> Session:
+        """Connect to the server in the conninfo string `conninfo`. Raise QueryFailed."""
         # The import costs 10 MB and 0.1 s. It needs libpq, which every node with PostgreSQL has.
         from psycopg import pq
 
-        session = cls(pq.PGconn.connect_start(source.encode()))
+        session = cls(pq.PGconn.connect_start(conninfo.encode()))
         connection = session._connection
         try:
             while (progress := connection.connect_poll()) in {pq.PollingStatus.READING, pq.PollingStatus.WRITING}:

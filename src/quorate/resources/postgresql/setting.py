@@ -8,19 +8,19 @@ from typing import Final
 
 from quorate.model.base import replace
 from quorate.resources.postgresql.configuration import (
-    ACCESS,
-    MAIN,
-    NOBODY,
-    PASSWORD,
-    REPLICATION,
-    USER_NAMES,
-    ReplicationSetting,
-    access_file,
+    HBA_CONF,
+    IDENT_CONF,
+    MAIN_CONF,
+    NO_STANDBY,
+    PASSFILE,
+    REPLICATION_CONF,
+    ReplicationConfig,
+    hba_file,
+    ident_file,
     main_file,
     password_file,
     replication_file,
     replication_values,
-    user_names_file,
 )
 from quorate.resources.postgresql.folders import Directories
 from quorate.resources.postgresql.logins import Logins
@@ -29,16 +29,16 @@ from quorate.resources.postgresql.session import QueryFailed, QueryRefused
 from quorate.resources.postgresql.statements import (
     AWAIT_NO_SYNC_SENDERS,
     COMMIT,
+    ENABLE_SYNC_WAIT,
     FLUSH_LSN,
-    HELD_BACK,
-    LOADED,
-    NO_TRANSACTION_LIMIT,
+    LOADED_SETTINGS,
+    NO_TRANSACTION_TIMEOUT,
     OVERRIDES,
     RELOAD,
-    WAIT_FOR_OTHERS,
+    SYNC_WAIT_WARNING,
     terminate_untrusted_replicas,
 )
-from quorate.resources.postgresql.tls import CA_FILE, CERTIFICATE, RECEIVER_CERTIFICATE
+from quorate.resources.postgresql.tls import CA_FILE, CERTIFICATE_FILE, RECEIVER_CERTIFICATE_FILE
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import Context, ResourceFailed
@@ -48,11 +48,11 @@ INTERVAL_S: Final = 0.001
 REMOVE_SETTING: Final = read_script(__file__, "remove-setting")
 
 
-class LoadedSetting:
+class LiveConfig:
     """Tracks the replication configuration that the server uses, and writes its files."""
 
     def __init__(self, context: Context, directories: Directories, server: Server, logins: Logins) -> None:
-        self.current = ReplicationSetting()
+        self.current = ReplicationConfig()
         self.was_overridden = False
         """True if `check` has found that the running server used a different configuration."""
         self._context = context
@@ -64,7 +64,7 @@ class LoadedSetting:
         self._written: dict[str, str] = {}
         self._is_loaded = False
 
-    def is_used(self, setting: ReplicationSetting) -> bool:
+    def is_active(self, setting: ReplicationConfig) -> bool:
         """Return True if the server is known to use this configuration."""
         return self._is_loaded and replace(setting, number=self.current.number) == self.current
 
@@ -75,7 +75,7 @@ class LoadedSetting:
         """
         await self._logins.renew()
         login = self._logins.accepted if primary else None
-        self.current = ReplicationSetting(
+        self.current = ReplicationConfig(
             number=self.current.number + 1,
             primary=primary,
             login=login,
@@ -96,19 +96,19 @@ class LoadedSetting:
         main = main_file(
             settings,
             str(self._directories.run),
-            await self._directories.log_disk_bytes(settings),
+            await self._directories.wal_disk_bytes(settings),
             self._directories.version,
         )
-        await self._write_changes({MAIN: main, USER_NAMES: user_names_file(settings)})
+        await self._write_changes({MAIN_CONF: main, IDENT_CONF: ident_file(settings)})
 
-    async def load(self, setting: ReplicationSetting) -> None:
+    async def load(self, setting: ReplicationConfig) -> None:
         """Make the server use a configuration. Raise QueryFailed, or ResourceFailed if it does not reload."""
         self.current, self._is_loaded = replace(setting, number=self.current.number + 1), False
         await self._write_changes()
         await self._remove_overrides()
         await self._server.query(RELOAD)
         deadline_s = asyncio.get_running_loop().time() + TIMEOUT_S
-        while (loaded := (await self._server.query(LOADED))[0])[0] != str(self.current.number):
+        while (loaded := (await self._server.query(LOADED_SETTINGS))[0])[0] != str(self.current.number):
             if asyncio.get_running_loop().time() > deadline_s:
                 raise ResourceFailed("PostgreSQL does not load its configuration; the cluster log has its messages")
             await asyncio.sleep(INTERVAL_S)
@@ -123,7 +123,7 @@ class LoadedSetting:
         Raise QueryFailed.
         """
         await self._remove_overrides()
-        if self._is_loaded and await self._server.query(LOADED) != [self._values()]:
+        if self._is_loaded and await self._server.query(LOADED_SETTINGS) != [self._values()]:
             self._is_loaded, self.was_overridden = False, True
 
     async def _remove_overrides(self) -> None:
@@ -157,34 +157,36 @@ class LoadedSetting:
 
     async def _logins_in_files(self) -> object:
         changed_ns = await self._directories.ca_file_ctime_ns(self._server.settings)
-        return self._logins.credentials, self._logins.demanded, changed_ns
+        return self._logins.credentials, self._logins.required_method, changed_ns
 
-    async def hold_back(self, *statements: str, closes: bool = False) -> int:
+    async def block_commits(self, *statements: str, reject_clients: bool = False) -> int:
         """Block the acknowledgment of all commits from now on, and return the current end of the WAL.
 
-        `statements` are executed before the block is verified. With `closes`, also stop admitting clients. Raise
+        `statements` are executed before the block is verified. With `reject_clients`, also stop admitting clients. Raise
         QueryFailed or ResourceFailed.
         """
         nobody = replace(
-            self.current, acknowledged_by=NOBODY, admits_clients=self.current.admits_clients and not closes
+            self.current,
+            sync_standby_names=NO_STANDBY,
+            admits_clients=self.current.admits_clients and not reject_clients,
         )
-        if not self.is_used(nobody):
+        if not self.is_active(nobody):
             await self.load(nobody)
         await self._server.query(*statements)
-        await self._see_a_commit_wait()
+        await self._verify_commits_block()
         ((end,),) = await self._server.query(AWAIT_NO_SYNC_SENDERS, FLUSH_LSN)
         return int(end)
 
-    async def _see_a_commit_wait(self) -> None:
+    async def _verify_commits_block(self) -> None:
         """Commit small changes until one of them waits for a synchronous standby."""
         session = await self._server.session()
         try:
             async with asyncio.timeout(TIMEOUT_S):
-                await session.execute_with_retry(WAIT_FOR_OTHERS)
+                await session.execute_with_retry(ENABLE_SYNC_WAIT)
                 session.warnings.clear()
-                while not any(HELD_BACK in warning for warning in session.warnings):
+                while not any(SYNC_WAIT_WARNING in warning for warning in session.warnings):
                     await session.execute_with_retry(COMMIT)
-                await session.execute_with_retry(f"RESET ALL; {NO_TRANSACTION_LIMIT}")
+                await session.execute_with_retry(f"RESET ALL; {NO_TRANSACTION_TIMEOUT}")
         except TimeoutError:
             raise ResourceFailed("PostgreSQL acknowledges changes, although no other node has them") from None
         except BaseException:
@@ -196,12 +198,12 @@ class LoadedSetting:
         own, login = self._logins.credentials, self._logins.accepted if self.current.primary else None
         files = {
             # A sealed replica cannot log in, even if it has not read the file REPLICATION yet.
-            RECEIVER_CERTIFICATE: own.certificate + own.key if login else "",
-            PASSWORD: password_file(login.password) if login and login.password else "",
+            RECEIVER_CERTIFICATE_FILE: own.certificate + own.key if login else "",
+            PASSFILE: password_file(login.password) if login and login.password else "",
             CA_FILE: own.authorities + own.revocation_lists,
-            CERTIFICATE: own.certificate + own.key,
-            REPLICATION: replication_file(self.current, settings, directory, self._context.node),
-            ACCESS: access_file(settings, self._logins.demanded, admits_clients=self.current.admits_clients),
+            CERTIFICATE_FILE: own.certificate + own.key,
+            REPLICATION_CONF: replication_file(self.current, settings, directory, self._context.node),
+            HBA_CONF: hba_file(settings, self._logins.required_method, admits_clients=self.current.admits_clients),
             **(more or {}),
         }
         changed = {name: text for name, text in files.items() if self._written.get(name) != text}

@@ -20,7 +20,7 @@ UNUSED_S: Final = 30.0
 
 _SLOTS: Final = "pg_replication_slots AS slot, to_jsonb(slot) AS newer"
 """`newer` also has the columns that older versions lack."""
-ON_PRIMARY: Final = f"""SELECT slot_name, active, slot_type = 'logical' AND newer->>'failover' IS DISTINCT FROM 'true',
+PRIMARY_SLOTS: Final = f"""SELECT slot_name, active, slot_type = 'logical' AND newer->>'failover' IS DISTINCT FROM 'true',
 wal_status = 'lost', pg_current_wal_lsn() - restart_lsn, safe_wal_size FROM {_SLOTS}
 WHERE NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' ORDER BY 1"""  # noqa: S608 - all words are our own
 """A subscription creates the slots pg_…_sync_… only while it copies a table."""
@@ -49,7 +49,7 @@ class Slots:
         """Drop the slots of absent standbys. Return any problems with user-created slots, or ""."""
         now_s, problems, local = running_time_s(), list[str](), list[str]()
         previous, self._unused_since_s = self._unused_since_s, {}
-        for name, is_active, is_local, is_lost, held, room in await self._server.query(ON_PRIMARY):
+        for name, is_active, is_local, is_lost, held, room in await self._server.query(PRIMARY_SLOTS):
             if name.startswith(SLOT_PREFIX):
                 if is_active == "f":
                     since_s = self._unused_since_s[name] = previous.get(name, now_s)
@@ -76,9 +76,9 @@ class Slots:
             if not name.startswith(SLOT_PREFIX):
                 self._context.log(f"dropping the slot {name}, because another node has the primary", level="warning")
 
-    async def unsynced_slots(self, of_primary: list[str]) -> str:
+    async def unsynced_slots(self, primary_slots: list[str]) -> str:
         """Return a message naming the primary's slots that this standby lacks, or "" if it has all."""
-        names = sorted(set(of_primary) - {name for (name,) in await self._server.query(FAILOVER_SLOTS)})
+        names = sorted(set(primary_slots) - {name for (name,) in await self._server.query(FAILOVER_SLOTS)})
         if not names:
             return ""
         return (

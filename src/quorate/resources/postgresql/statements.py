@@ -4,18 +4,20 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.resources.postgresql.configuration import CHANGING, COPY_SESSION, ROLE
-from quorate.resources.postgresql.own_settings import OWN_SETTINGS
+from quorate.resources.postgresql.configuration import COPY_APPLICATION_NAME, REPLICATION_PARAMETERS, REPLICATION_ROLE
+from quorate.resources.postgresql.own_settings import MANAGED_SETTINGS
 
-HELD_BACK: Final = "canceling wait for synchronous replication"
+SYNC_WAIT_WARNING: Final = "canceling wait for synchronous replication"
 """Part of the warning that proves that a commit has waited for a synchronous standby."""
 
 
-NO_TRANSACTION_LIMIT: Final = "SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout'"
+NO_TRANSACTION_TIMEOUT: Final = (
+    "SELECT set_config(name, '0', false) FROM pg_settings WHERE name = 'transaction_timeout'"
+)
 """Versions before 17 reject a connection that sets this, so it is not among the session settings."""
 
 RELOAD: Final = "SELECT pg_reload_conf()"
-LOADED: Final = "SELECT " + ", ".join(f"current_setting('{name}')" for name in CHANGING)
+LOADED_SETTINGS: Final = "SELECT " + ", ".join(f"current_setting('{name}')" for name in REPLICATION_PARAMETERS)
 """The query for the replication settings that this session sees.
 
 Each session reloads the files when the postmaster signals it. So once a session sees a new setting, the postmaster
@@ -23,7 +25,7 @@ has it too, and passes it on to all later sessions."""
 
 
 IS_PRIMARY: Final = "SELECT WHERE NOT pg_is_in_recovery()"
-PENDING: Final = "SELECT name FROM pg_settings WHERE pending_restart"
+PENDING_RESTART: Final = "SELECT name FROM pg_settings WHERE pending_restart"
 """The query for the changed settings that need a restart."""
 TABLESPACES: Final = "SELECT place FROM pg_tablespace, pg_tablespace_location(oid) AS place WHERE place LIKE '/%'"
 BASE_BACKUP_PROGRESS: Final = """SELECT backup_streamed, backup_total FROM pg_stat_progress_basebackup
@@ -54,7 +56,7 @@ TERMINATE_READERS: Final = f"""DO $$ BEGIN
 FOR attempt IN 1..1000 LOOP
     PERFORM pg_stat_clear_snapshot();
     PERFORM pg_terminate_backend(pid) FROM pg_stat_activity
-        WHERE backend_type = 'client backend' AND usename <> '{ROLE}'
+        WHERE backend_type = 'client backend' AND usename <> '{REPLICATION_ROLE}'
         AND (client_addr IS NOT NULL OR usename <> current_user);
     IF NOT FOUND THEN RETURN; END IF;
     PERFORM pg_sleep(0.002);
@@ -88,38 +90,38 @@ def prepare_role(generation: int) -> str:
     It must not wait for the standbys.
     """
     return f"""DO $$ BEGIN
-IF NOT EXISTS (SELECT FROM pg_authid WHERE rolname = '{ROLE}') THEN
-    CREATE ROLE {ROLE} LOGIN REPLICATION;
-    {note_archived(generation)};
-    GRANT pg_checkpoint TO {ROLE};
-    GRANT CONNECT ON DATABASE postgres TO {ROLE};
-    GRANT USAGE ON LANGUAGE plpgsql TO {ROLE};
+IF NOT EXISTS (SELECT FROM pg_authid WHERE rolname = '{REPLICATION_ROLE}') THEN
+    CREATE ROLE {REPLICATION_ROLE} LOGIN REPLICATION;
+    {record_archived(generation)};
+    GRANT pg_checkpoint TO {REPLICATION_ROLE};
+    GRANT CONNECT ON DATABASE postgres TO {REPLICATION_ROLE};
+    GRANT USAGE ON LANGUAGE plpgsql TO {REPLICATION_ROLE};
     GRANT EXECUTE ON FUNCTION pg_ls_waldir(), pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean),
-        pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) TO {ROLE};
+        pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) TO {REPLICATION_ROLE};
 END IF;
-IF NOT pg_has_role('{ROLE}', to_regrole('pg_use_reserved_connections'), 'USAGE') THEN -- version 15 has no such role
-    GRANT pg_use_reserved_connections TO {ROLE};
+IF NOT pg_has_role('{REPLICATION_ROLE}', to_regrole('pg_use_reserved_connections'), 'USAGE') THEN -- version 15 has no such role
+    GRANT pg_use_reserved_connections TO {REPLICATION_ROLE};
 END IF;
 END $$"""
 
 
-PASSWORD_CHECK: Final = f"SELECT rolpassword FROM pg_authid WHERE rolname = '{ROLE}'"  # noqa: S608 - our own words
+STORED_VERIFIER: Final = f"SELECT rolpassword FROM pg_authid WHERE rolname = '{REPLICATION_ROLE}'"  # noqa: S608 - our own words
 
 
-def set_password(password_check: str) -> tuple[str, str]:
-    """Return statements that set the replication role's password, or remove it if `password_check` is empty.
+def set_password(verifier: str) -> tuple[str, str]:
+    """Return statements that set the replication role's password, or remove it if `verifier` is empty.
 
-    `password_check` is passed through a variable, so that it does not appear in statistics.
+    `verifier` is passed through a variable, so that it does not appear in statistics.
     """
-    variable = f"SELECT set_config('quorate.password_check', '{password_check}', false)"
+    variable = f"SELECT set_config('quorate.password_check', '{verifier}', false)"
     statement = f"""DO $$ DECLARE wanted text := nullif(current_setting('quorate.password_check'), ''); BEGIN
-IF ({PASSWORD_CHECK}) IS DISTINCT FROM wanted THEN EXECUTE format('ALTER ROLE {ROLE} PASSWORD %L', wanted); END IF;
+IF ({STORED_VERIFIER}) IS DISTINCT FROM wanted THEN EXECUTE format('ALTER ROLE {REPLICATION_ROLE} PASSWORD %L', wanted); END IF;
 END $$"""
     return variable, statement
 
 
 _SESSIONS_OF_REPLICAS: Final = f"""pg_stat_activity JOIN pg_stat_ssl USING (pid)
-WHERE usename = '{ROLE}' AND client_addr IS NOT NULL"""
+WHERE usename = '{REPLICATION_ROLE}' AND client_addr IS NOT NULL"""
 
 
 def terminate_untrusted_replicas(issuers: tuple[str, ...]) -> str:
@@ -134,31 +136,35 @@ AND coalesce(issuer_dn, '') NOT IN ({names})"""  # noqa: S608 - the names are qu
 
 TERMINATE_IMPOSTORS: Final = f"""SELECT usename, coalesce(host(client_addr), 'this node'),
 coalesce(greatest(flush_lsn, replay_lsn) - '0/0', 0), pg_terminate_backend(pid, 1000)
-FROM pg_stat_replication WHERE sync_priority > 0 AND usename IS DISTINCT FROM '{ROLE}'"""  # noqa: S608 - our own words
+FROM pg_stat_replication WHERE sync_priority > 0 AND usename IS DISTINCT FROM '{REPLICATION_ROLE}'"""  # noqa: S608 - our own words
 """Terminates other users' sessions that count as synchronous standbys. Returns each user, address and confirmed LSN.
 
 Any user with the REPLICATION privilege can take a standby's name, and `pg_hba.conf` cannot tell it from a client."""
 
 
-def note_archived(timeline: int) -> str:
+def record_archived(timeline: int) -> str:
     """Return the statement that records in the database up to which timeline the history files are archived."""
-    return f"COMMENT ON ROLE {ROLE} IS 'Used by Quorate. History files are archived up to timeline {timeline}'"
+    return (
+        f"COMMENT ON ROLE {REPLICATION_ROLE} IS 'Used by Quorate. History files are archived up to timeline {timeline}'"
+    )
 
 
-def archiver(history_file: str) -> str:
+def archiver_status(history_file: str) -> str:
     """Return the query for the archiver's state. It returns no row if archiving is off.
 
-    The row has the timeline from `note_archived`, the success and failure counts, the last failed file, the status
+    The row has the timeline from `record_archived`, the success and failure counts, the last failed file, the status
     files of all history files, and the contents of `history_file`.
     """
-    return f"""SELECT substring(shobj_description('{ROLE}'::regrole, 'pg_authid') FROM 'timeline ([0-9]+)$'),
+    return f"""SELECT substring(shobj_description('{REPLICATION_ROLE}'::regrole, 'pg_authid') FROM 'timeline ([0-9]+)$'),
 archived_count, failed_count, last_failed_wal,
 (SELECT string_agg(name, ' ') FROM pg_ls_archive_statusdir() WHERE name LIKE '%.history.%'),
 pg_read_file('pg_wal/{history_file}', 0, 1000000, true)
 FROM pg_stat_archiver WHERE current_setting('archive_mode') <> 'off'"""  # noqa: S608 - all words are our own
 
 
-WAIT_FOR_OTHERS: Final = "SET synchronous_commit = on; SET client_min_messages = warning; SET statement_timeout = '5ms'"
+ENABLE_SYNC_WAIT: Final = (
+    "SET synchronous_commit = on; SET client_min_messages = warning; SET statement_timeout = '5ms'"
+)
 """Makes this session's commits wait briefly for synchronous standbys. A warning then shows that one has waited."""
 
 COMMIT: Final = "DO $$ BEGIN PERFORM pg_logical_emit_message(true, 'quorate', ''); COMMIT; END $$"
@@ -174,14 +180,14 @@ setting."""
 FLUSH_LSN: Final = "SELECT pg_current_wal_flush_lsn() - '0/0'"
 
 
-def wait_for_members(members: tuple[str, ...], num_sync: int, place: int) -> tuple[str, str]:
-    """Return statements that wait up to one second until `num_sync` of these standbys have flushed up to `place`.
+def wait_for_standbys(members: tuple[str, ...], num_sync: int, lsn: int) -> tuple[str, str]:
+    """Return statements that wait up to one second until `num_sync` of these standbys have flushed up to `lsn`.
 
     The result is the number of standbys that have.
     """
     names = _names(members)
     count = f"""SELECT count(DISTINCT application_name) FROM pg_stat_replication
-WHERE usename = '{ROLE}' AND application_name IN ({names}) AND flush_lsn >= '0/0'::pg_lsn + {place}"""  # noqa: S608 - the names are quoted
+WHERE usename = '{REPLICATION_ROLE}' AND application_name IN ({names}) AND flush_lsn >= '0/0'::pg_lsn + {lsn}"""  # noqa: S608 - the names are quoted
     return (
         f"""DO $$ BEGIN FOR attempt IN 1..500 LOOP
 PERFORM pg_stat_clear_snapshot();
@@ -192,10 +198,10 @@ END LOOP; END $$""",
     )
 
 
-def connected(members: tuple[str, ...]) -> str:
+def connected_standbys(members: tuple[str, ...]) -> str:
     """Return the query for those of these standbys that are connected, even if they lag."""
     return f"""SELECT DISTINCT application_name FROM pg_stat_replication
-WHERE usename = '{ROLE}' AND application_name IN ({_names(members)})"""  # noqa: S608 - the names are quoted
+WHERE usename = '{REPLICATION_ROLE}' AND application_name IN ({_names(members)})"""  # noqa: S608 - the names are quoted
 
 
 def release_commits(members: tuple[str, ...]) -> tuple[str, str]:
@@ -208,7 +214,7 @@ def release_commits(members: tuple[str, ...]) -> tuple[str, str]:
         f"""DO $$ BEGIN FOR attempt IN 1..100 LOOP
 PERFORM pg_stat_clear_snapshot();
 EXIT WHEN NOT EXISTS (SELECT FROM pg_stat_replication WHERE sync_priority = 0 AND state = 'streaming'
-    AND usename = '{ROLE}' AND application_name IN ({_names(members)}));
+    AND usename = '{REPLICATION_ROLE}' AND application_name IN ({_names(members)}));
 PERFORM pg_sleep(0.001);
 END LOOP; END $$""",
         COMMIT,
@@ -219,27 +225,27 @@ def _names(nodes: tuple[str, ...]) -> str:
     return ", ".join("'{}'".format(name.replace("'", "''")) for name in nodes)
 
 
-def newest_file(place: int) -> str:
-    """Return the query for the WAL segment that contains the LSN `place`, on the newest timeline."""
+def newest_segment(lsn: int) -> str:
+    """Return the query for the WAL segment that contains the LSN `lsn`, on the newest timeline."""
     return f"""SELECT max(name) FROM pg_ls_waldir(),
-(SELECT {place} / size AS number, 4294967296 / size AS count
+(SELECT {lsn} / size AS number, 4294967296 / size AS count
  FROM pg_size_bytes(current_setting('wal_segment_size')) AS size) AS file
 WHERE substr(name, 9) = upper(lpad(to_hex(number / count), 8, '0') || lpad(to_hex(number % count), 8, '0'))"""  # noqa: S608 - a number
 
 
 FOLLOWERS: Final = f"""SELECT application_name, flush_lsn - '0/0', coalesce(replay_lsn - '0/0', 0)
-FROM pg_stat_replication WHERE usename = '{ROLE}' AND application_name <> '{COPY_SESSION}'
+FROM pg_stat_replication WHERE usename = '{REPLICATION_ROLE}' AND application_name <> '{COPY_APPLICATION_NAME}'
 AND state = 'streaming' AND flush_lsn IS NOT NULL"""  # noqa: S608 - all words are our own
 
-APPLIED: Final = f"""SELECT pg_current_wal_flush_lsn() - '0/0', application_name, replay_lsn - '0/0'
-FROM pg_stat_replication RIGHT JOIN (SELECT) AS always ON usename = '{ROLE}' AND replay_lsn IS NOT NULL"""  # noqa: S608 - our own
+REPLAY_LSNS: Final = f"""SELECT pg_current_wal_flush_lsn() - '0/0', application_name, replay_lsn - '0/0'
+FROM pg_stat_replication RIGHT JOIN (SELECT) AS always ON usename = '{REPLICATION_ROLE}' AND replay_lsn IS NOT NULL"""  # noqa: S608 - our own
 """The query for the end of the WAL, and the name and replay LSN of each connected standby."""
 
-COUNTED_REPLICAS: Final = f"""SELECT FROM pg_stat_replication
-WHERE usename = '{ROLE}' AND state = 'streaming' AND sync_priority > 0"""
+SYNC_STANDBYS: Final = f"""SELECT FROM pg_stat_replication
+WHERE usename = '{REPLICATION_ROLE}' AND state = 'streaming' AND sync_priority > 0"""
 """Returns a row for each synchronous standby that is streaming."""
 
-_OWN: Final = ", ".join(f"'{name}'" for name in sorted(OWN_SETTINGS))
+_OWN: Final = ", ".join(f"'{name}'" for name in sorted(MANAGED_SETTINGS))
 OVERRIDES: Final = f"""SELECT DISTINCT lower(name) FROM pg_file_settings
 WHERE sourcefile LIKE '%/postgresql.auto.conf' AND lower(name) IN ({_OWN})"""  # noqa: S608 - all words are our own
 """The query for cluster-managed settings that were set with ALTER SYSTEM, even if they are not loaded yet."""
@@ -248,10 +254,10 @@ IGNORED_TLS: Final = """SELECT DISTINCT lower(name) FROM pg_file_settings WHERE 
 AND lower(name) IN ('ssl_cert_file', 'ssl_key_file', 'ssl_ca_file') AND setting <> current_setting(name) ORDER BY 1"""
 """The query for TLS file settings that were set with ALTER SYSTEM, and that the server does not use."""
 
-WEAK_COMMITS: Final = """SELECT coalesce('user ' || rolname, 'database ' || datname, 'every user') || ' has ' || entry
+ASYNC_COMMIT_OVERRIDES: Final = """SELECT coalesce('user ' || rolname, 'database ' || datname, 'every user') || ' has ' || entry
 FROM pg_db_role_setting CROSS JOIN unnest(setconfig) AS entry
 LEFT JOIN pg_roles ON pg_roles.oid = setrole LEFT JOIN pg_database ON pg_database.oid = setdatabase
 WHERE entry ~* '^synchronous_commit=(?!(on|true|yes|1|remote_apply)$)' ORDER BY 1"""
 """The query for users and databases whose commits are acknowledged before a standby has flushed them."""
 
-WRONG_ACCESS: Final = "SELECT 'line ' || line_number || ': ' || error FROM pg_hba_file_rules WHERE error IS NOT NULL"
+HBA_ERRORS: Final = "SELECT 'line ' || line_number || ': ' || error FROM pg_hba_file_rules WHERE error IS NOT NULL"

@@ -19,22 +19,22 @@ from quorate.resources.postgresql.manifest import Settings
 CA_FILE: Final = "authorities.pem"
 """The file with the resource's CA certificates. It also holds their CRLs, because a server that has a CRL from the
 administrator requires one for every CA."""
-CERTIFICATE: Final = "certificate.pem"
+CERTIFICATE_FILE: Final = "certificate.pem"
 """The file with this node's certificate and key, so that both change atomically."""
-RECEIVER_CERTIFICATE: Final = "receiver.pem"
+RECEIVER_CERTIFICATE_FILE: Final = "receiver.pem"
 """The same for the WAL receiver. The file is empty while the replica follows no primary."""
 MERGED_CA_FILE: Final = "socket/authorities.pem"
 """The file that merges `CA_FILE` with the administrator's CAs. The server's user writes it."""
-START_SETTINGS: Final = frozenset({"ssl", "ssl_cert_file", "ssl_key_file", "ssl_ca_file"})
+RESTART_SETTINGS: Final = frozenset({"ssl", "ssl_cert_file", "ssl_key_file", "ssl_ca_file"})
 """The administrator's settings that determine how replicas authenticate. Changing them needs a restart."""
 
-Proof = Literal["certificate", "bound password"]
+AuthMethod = Literal["certificate", "bound password"]
 """How a server and a standby authenticate each other.
 
 - `certificate`: both present a certificate from the resource's CA.
 - `bound password`: the standby presents its certificate, and both know the password (SCRAM with channel binding)."""
 
-METHODS: Final[Mapping[Proof, tuple[str, str]]] = {
+HBA_METHODS: Final[Mapping[AuthMethod, tuple[str, str]]] = {
     "certificate": ("hostssl", "cert"),
     "bound password": ("hostssl", "scram-sha-256 clientcert=verify-full"),
 }
@@ -44,14 +44,14 @@ METHODS: Final[Mapping[Proof, tuple[str, str]]] = {
 class Login(LocalValue):
     """One way to authenticate to another replica. `issuer` is the CA that signed this replica's certificate."""
 
-    proof: Proof
+    method: AuthMethod
     issuer: str
     password: str = ""
 
 
-def files_of_administrator(settings: Settings) -> dict[str, str]:
+def custom_tls_files(settings: Settings) -> dict[str, str]:
     """Return the administrator's settings for the server certificate, its key, and the client CAs."""
-    given = {name.lower(): value for name, value in settings.given.items()}
+    given = {name.lower(): value for name, value in settings.parameters.items()}
     switch = given.get("ssl", "").lower()
     if switch.startswith(("of", "f", "n", "0")):
         return {}
@@ -63,7 +63,7 @@ def files_of_administrator(settings: Settings) -> dict[str, str]:
 
 def server_values(settings: Settings, directory: str) -> dict[str, str]:
     """Return the TLS settings. They are on the server's command line, so ALTER SYSTEM cannot override them."""
-    own, given = f"{directory}/{CERTIFICATE}", files_of_administrator(settings)
+    own, given = f"{directory}/{CERTIFICATE_FILE}", custom_tls_files(settings)
     ca_file = f"{directory}/{MERGED_CA_FILE if 'ssl_ca_file' in given else CA_FILE}"
     return {"ssl": "on", "ssl_cert_file": own, "ssl_key_file": own, **given, "ssl_ca_file": ca_file}
 
@@ -72,14 +72,14 @@ def client_values(login: Login, directory: str, certificate: str) -> dict[str, s
     """Return the libpq parameters for a login. They name every file, or libpq would use those in the home directory."""
     own, ca_file, nothing = f"{directory}/{certificate}", f"{directory}/{CA_FILE}", f"{directory}/none"
     values = {"gssencmode": "disable", "sslcert": own, "sslkey": own, "sslrootcert": nothing, "sslcrl": ca_file}
-    match login.proof:
+    match login.method:
         case "certificate":
             return values | {"sslmode": "verify-ca", "sslrootcert": ca_file, "channel_binding": "disable"}
         case "bound password":  # libpq then rejects any other password request, and a server that sends none
             return values | {"sslmode": "require", "channel_binding": "require"}
 
 
-def password_check(password: str, resource_id: str) -> str:
+def scram_verifier(password: str, resource_id: str) -> str:
     """Return the SCRAM verifier (RFC 5803) for a password.
 
     So the password itself appears neither in the server log nor in its statistics. PostgreSQL's default of 4096

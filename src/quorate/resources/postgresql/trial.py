@@ -17,13 +17,13 @@ from quorate.model.resources.node_check import VALUES_WORK, NodeCheck
 from quorate.resources.postgresql.backups.option_checks import check_options, check_schedules
 from quorate.resources.postgresql.configuration import setting_lines
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.tls import files_of_administrator
+from quorate.resources.postgresql.tls import custom_tls_files
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.shell_scripts import read_script, shell_command
 
 TIMEOUT_S: Final = 20.0
 SCRIPT: Final = read_script(__file__, "try-settings")
-_REPLACED: Final = {
+_OVERRIDES: Final = {
     "listen_addresses": "",
     "shared_buffers": "16MB",
     "huge_pages": "off",
@@ -49,15 +49,15 @@ _USUAL: Final = re.compile(
 _WRONG_IDENT: Final = re.compile(r"LOG: +((?:missing entry|invalid regular expression|multiple values in ident).*)")
 
 
-def trial_program(settings: Settings, server: Path) -> tuple[tuple[str, ...], dict[str, str]]:
+def dry_run_command(settings: Settings, server: Path) -> tuple[tuple[str, ...], dict[str, str]]:
     """Return the argv and environment of a dry run. It must run as the server's user."""
-    given = {name.lower(): value for name, value in settings.given.items()} | files_of_administrator(settings)
+    given = {name.lower(): value for name, value in settings.parameters.items()} | custom_tls_files(settings)
     files = {name: value for name, value in given.items() if re.fullmatch(r"ssl_\w+_(file|dir)", name) and value}
-    values = _REPLACED | {name: str(Path(settings.data_folder, value)) for name, value in files.items()}
-    values["ssl"] = "on" if "ssl_cert_file" in files_of_administrator(settings) else "off"
+    values = _OVERRIDES | {name: str(Path(settings.data_folder, value)) for name, value in files.items()}
+    values["ssl"] = "on" if "ssl_cert_file" in custom_tls_files(settings) else "off"
     options = (f"--{name}={value}" for name, value in values.items())
     environment = {
-        "SETTINGS": setting_lines({**settings.given, "shared_preload_libraries": ", ".join(settings.preload)}),
+        "SETTINGS": setting_lines({**settings.parameters, "shared_preload_libraries": ", ".join(settings.preload)}),
         "ACCESS": "".join(f"{line}\n" for line in (*settings.access, "local all all peer")),
         "IDENT": "".join(f"{line}\n" for line in settings.ident),
     }
@@ -66,7 +66,7 @@ def trial_program(settings: Settings, server: Path) -> tuple[tuple[str, ...], di
 
 def static_errors(settings: Settings) -> str:
     """Return the errors that a dry run cannot find, because they show only with standbys or real memory use."""
-    given, faults = {name.lower(): value for name, value in settings.given.items()}, list[str]()
+    given, faults = {name.lower(): value for name, value in settings.parameters.items()}, list[str]()
     for name, minimum in _MINIMUMS.items():
         if name in given and not (given[name].isdecimal() and int(given[name]) >= minimum):
             faults.append(f"{name} must be at least {minimum}, because the cluster and its replicas need that")
@@ -84,7 +84,7 @@ def static_errors(settings: Settings) -> str:
     return "; ".join(faults)
 
 
-def fault_in(output: str) -> str:
+def parse_dry_run(output: str) -> str:
     """Return the configuration error in the output of a dry run, or "" if there is none."""
     if _PASSED in output:
         return "; ".join(f"{wrong}, in ident" for wrong in _WRONG_IDENT.findall(output))
@@ -104,7 +104,7 @@ async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...
         user = pwd.getpwnam(settings.user)
     except KeyError:
         return ()
-    argv, environment = trial_program(settings, server)
+    argv, environment = dry_run_command(settings, server)
     environment |= {"PATH": "/usr/bin:/bin", "LC_ALL": "C"}
 
     async def run(*words: str, **variables: str) -> tuple[bool, str]:
@@ -115,7 +115,7 @@ async def check_values(settings: Settings, server: Path) -> tuple[NodeCheck, ...
         result = await program.run()
         return result.status == 0, result.output.decode(errors="replace")
 
-    fault = static_errors(settings) or fault_in((await run(*argv))[1])
+    fault = static_errors(settings) or parse_dry_run((await run(*argv))[1])
     if settings.initdb_options and not fault:  # with --show, initdb only parses its options
         works, output = await run(str(server.with_name("initdb")), *settings.initdb_options, "--show", "--pgdata=/")
         fault = "" if works else output.partition("\n")[0].removeprefix(f"{server.parent}/")

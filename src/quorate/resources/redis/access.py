@@ -26,16 +26,16 @@ DISK_TIMEOUT_S: Final = 5.0
 
 CLUSTER_USER: Final = "quorate"
 REPLICA_USER: Final = "quorate_replica"
-REPLICATION: Final = ("psync", "replconf")
+REPLICATION_COMMANDS: Final = ("psync", "replconf")
 """The commands that a replica needs to replicate from its primary."""
-HARMLESS: Final = (
+ALLOWED_ADMIN_COMMANDS: Final = (
     *("role", "lastsave", "save", "bgsave", "bgrewriteaof", "slowlog", "latency", "monitor", "config|resetstat"),
     *("client|list", "client|no-evict"),
 )
 """The admin commands that clients may use. `CONFIG GET` would reveal the replicas' password."""
-HARMFUL: Final = ("migrate", "script|debug")
+DENIED_COMMANDS: Final = ("migrate", "script|debug")
 """Other commands that clients may not use. They block the whole server while it waits for another machine."""
-FUNCTION_CHANGES: Final = ("function|load", "function|delete", "function|flush", "function|restore")
+FUNCTION_COMMANDS: Final = ("function|load", "function|delete", "function|flush", "function|restore")
 """The commands that can modify the cluster's Redis function (`redis.state`). An ACL cannot protect a single
 function."""
 
@@ -45,17 +45,21 @@ def password_rules(*passwords: str) -> tuple[str, ...]:
     return ("resetpass", *(f"#{hashlib.sha256(password.encode()).hexdigest()}" for password in passwords))
 
 
-def user_lines(
+def acl_lines(
     clients: str, cluster: str, replicas: tuple[str, ...], *, clients_replicate: bool, client_functions: bool
 ) -> list[str]:
     """Return the configuration lines that define the ACL users with these passwords."""
-    allowed = (*HARMLESS, *(REPLICATION if clients_replicate else ()))
-    denied = (*HARMFUL, *(() if client_functions else FUNCTION_CHANGES))
+    allowed = (*ALLOWED_ADMIN_COMMANDS, *(REPLICATION_COMMANDS if clients_replicate else ()))
+    denied = (*DENIED_COMMANDS, *(() if client_functions else FUNCTION_COMMANDS))
     exceptions = (*(f"+{command}" for command in allowed), *(f"-{command}" for command in denied))
     users = {
         "default": (*password_rules(clients), "~* &* +@all -@admin", *exceptions),
         CLUSTER_USER: (*password_rules(cluster), "~* &* +@all"),
-        REPLICA_USER: (*password_rules(*replicas), "+ping +info +fcall_ro", *(f"+{one}" for one in REPLICATION)),
+        REPLICA_USER: (
+            *password_rules(*replicas),
+            "+ping +info +fcall_ro",
+            *(f"+{one}" for one in REPLICATION_COMMANDS),
+        ),
     }
     return [f"user {name} on {' '.join(rules)}" for name, rules in users.items()]
 
@@ -68,17 +72,17 @@ class KeyFiles:
         self._disk = DiskWork(f"the disk of {RUN_DIRECTORY}", DISK_TIMEOUT_S)
         self._may_exist = True
         self.ca_file: Final = f"{self._directory}/authorities.pem"
-        self.own: Final = f"{self._directory}/replica.pem"
+        self.certificate_file: Final = f"{self._directory}/replica.pem"
         """The certificate and its key. They share one file, so that they always match."""
-        self.password: Final = f"{self._directory}/password"
+        self.password_file: Final = f"{self._directory}/password"
         """The password of the cluster's user, for an administrator of the node."""
 
-    async def write(self, user: str, credentials: Credentials, password: str) -> None:
+    async def write(self, user: str, credentials: Credentials, password_file: str) -> None:
         """Write all files. Raise CannotComeOnlineHere or ResourceFailed."""
         texts = {
             self.ca_file: credentials.authorities,
-            self.own: credentials.certificate + credentials.key,
-            self.password: password,
+            self.certificate_file: credentials.certificate + credentials.key,
+            self.password_file: password_file,
         }
 
         def work() -> None:

@@ -14,43 +14,43 @@ from typing import Final
 from quorate.resources.redis.server import Server
 from quorate.runtime.clock import running_time_s
 
-QUIET_S: Final = 60.0
+GRACE_PERIOD_S: Final = 60.0
 """How long a primary waits for release 2 replicas, after its start or after the last one has left."""
 CONNECTION_TIMEOUT_S: Final = 0.5
 
 
-class Changeover:
+class TlsMigration:
     """Decides whether one server still replicates without TLS."""
 
     def __init__(self, server: Server) -> None:
         self._server = server
         self._needed_s = 0.0
-        self.plain_followers = 0
+        self.plaintext_replicas = 0
         """How many replicas follow this primary without TLS."""
 
-    async def needs_plain(self, address: str) -> bool:
+    async def needs_plaintext(self, address: str) -> bool:
         """Return True if this replica must follow the primary at `address` without TLS."""
         server, own = self._server, self._server.settings
         # A newer server opens both ports together. Checking in this order, one that starts meanwhile does not look old.
         return (
             not server.is_secured
-            and (server.follows_plain or await _accepts(address, own.port))
+            and (server.follows_plaintext or await _accepts(address, own.port))
             and not await _accepts(address, own.tls_port)
         )
 
     def begin_as_primary(self) -> None:
         """Restart the grace period in which release 2 replicas can find this primary."""
-        self._needed_s, self.plain_followers = running_time_s(), 0
+        self._needed_s, self.plaintext_replicas = running_time_s(), 0
 
     async def check_primary(self) -> None:
         """Secure the data if no replica needs the clients' password anymore. Raise NoAnswer."""
         if self._server.is_secured:
             return
         replicas = await self._server.send("CLIENT", "LIST", "TYPE", "replica")
-        self.plain_followers = replicas.split().count("user=default")
-        if self.plain_followers:
+        self.plaintext_replicas = replicas.split().count("user=default")
+        if self.plaintext_replicas:
             self._needed_s = running_time_s()
-        elif running_time_s() >= self._needed_s + QUIET_S:
+        elif running_time_s() >= self._needed_s + GRACE_PERIOD_S:
             await self._server.secure()
 
 

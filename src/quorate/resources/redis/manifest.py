@@ -12,7 +12,7 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources.existing_data import TAKE_OVER
 from quorate.resources.shared_properties import LISTEN_ADDRESSES, number_property, port_property
 
-DECIDED: Final = (
+MANAGED_SETTINGS: Final = (
     *("aclfile", "masterauth", "masteruser", "rename_command", "requirepass"),
     *("appenddirname", "appendonly", "dir", "save"),
     *("bind", "cluster_enabled", "daemonize", "include", "port", "unixsocket"),
@@ -21,7 +21,7 @@ DECIDED: Final = (
     *("tls_cert_file", "tls_key_file", "tls_client_cert_file", "tls_client_key_file"),
 )
 """The Redis settings that the cluster manages."""
-PORT_DISTANCE: Final = 10_000
+TLS_PORT_OFFSET: Final = 10_000
 
 MANIFEST: Final = Manifest(
     name="redis",
@@ -65,7 +65,7 @@ MANIFEST: Final = Manifest(
             form=PropertyForm.SETTING,
             default=[],
             words="additional settings of Redis, each NAME=value, with _ instead of - in the name",
-            reserved_names=DECIDED,
+            reserved_names=MANAGED_SETTINGS,
         ),
         PropertyDefinition(
             name="client_functions",
@@ -99,5 +99,5 @@ class Settings(msgspec.Struct, frozen=True):
     @property
     def tls_port(self) -> int:
         """Return the port on which replicas connect to their primary."""
-        higher = self.port + PORT_DISTANCE
-        return self.replication_port or (higher if higher < 1 << 16 else self.port - PORT_DISTANCE)
+        higher = self.port + TLS_PORT_OFFSET
+        return self.replication_port or (higher if higher < 1 << 16 else self.port - TLS_PORT_OFFSET)

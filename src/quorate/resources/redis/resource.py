@@ -18,12 +18,12 @@ from quorate.model.base import replace
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.replication import ReplicaDetails
 from quorate.model.resources.resource_type import Manifest
-from quorate.resources.existing_data import another_database, nothing_to_take_over
+from quorate.resources.existing_data import foreign_database_error, no_data_error
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
-from quorate.resources.redis.changeover import Changeover
+from quorate.resources.redis.changeover import TlsMigration
 from quorate.resources.redis.manifest import MANIFEST, Settings
-from quorate.resources.redis.server import NO_STATE, CommandFailed, Server, ports_of
+from quorate.resources.redis.server import NO_STATE_ERROR, CommandFailed, Server, server_ports
 from quorate.resources.redis.state import RedisState
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.overriding import override
@@ -31,7 +31,7 @@ from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed, ResourceProblem
 
 INTERVAL_S: Final = 0.05
-CONNECT_S: Final = 10.0
+CONNECT_STALL_S: Final = 10.0
 """A replica counts as stalled if it has had no link to its primary for this long."""
 
 
@@ -45,20 +45,20 @@ class Redis(ReplicatedType):
         """Check that this node has Redis or Valkey, its user, and free ports."""
         program = next(filter(shutil.which, ("redis-server", "valkey-server")), "redis-server")
         settings = self.read_settings(Settings)
-        return *check_program("type", program, settings.user), await ports_of(settings).node_check()
+        return *check_program("type", program, settings.user), await server_ports(settings).node_check()
 
     @override
     async def open(self) -> None:
         """Prepare this instance. Nothing runs yet."""
         self._server = Server(self.context, self.read_settings(Settings), self._on_exit)
-        self._changeover = Changeover(self._server)
+        self._tls_migration = TlsMigration(self._server)
         self._access_problem = ""
         """Why the running server does not have the current credentials, or "" if it does."""
-        self._is_primary = self._stands_by = False
+        self._is_primary = self._is_standby = False
         self._followed: Replica | None = None
         self._connected_s = 0.0
         """When the standby started to follow its primary, or last had a link to it."""
-        self._stream = ""
+        self._replid = ""
         """The replication ID that the standby had at the last check."""
         self._marked = RedisState(data="")
         """The primary's state after it wrote its last mark."""
@@ -77,7 +77,7 @@ class Redis(ReplicatedType):
         """Create an empty database, or use the one that exists in the data directory."""
         settings = self.read_settings(Settings)
         if settings.take_over and not await self.has_data():
-            raise nothing_to_take_over(settings.data_folder)
+            raise no_data_error(settings.data_folder)
         await self._start()
         with _as_failure():
             await self._server.secure()  # no release 2 replica can have these data yet
@@ -96,17 +96,17 @@ class Redis(ReplicatedType):
             await self.offline()
             await self._start()
         own = await self._server.state()
-        if own is not None and own.data != await self._data_of(primary):
+        if own is not None and own.data != await self._data_id_of(primary):
             await self._refuse_overwrite()
         await self._follow(primary)
         detail = f"copying the data of the primary, from port {self._server.settings.tls_port} of {primary.node}"
         await wait_with_progress(self.context, detail, self._wait_for_sync())
 
-    async def _data_of(self, primary: Replica) -> str:
+    async def _data_id_of(self, primary: Replica) -> str:
         await self._check_access(None)
         with _as_failure():
             state = await self._server.state_at(
-                primary.address, plain=await self._changeover.needs_plain(primary.address)
+                primary.address, plaintext=await self._tls_migration.needs_plaintext(primary.address)
             )
         if state is None:
             raise ResourceFailed("the primary does not say which data it has")
@@ -115,7 +115,7 @@ class Redis(ReplicatedType):
     async def _refuse_overwrite(self) -> NoReturn:
         """Stop the server and raise, because Redis would silently overwrite its data with the primary's."""
         await self.offline()
-        raise another_database(self._server.settings.data_folder)
+        raise foreign_database_error(self._server.settings.data_folder)
 
     async def _wait_for_sync(self) -> None:
         while (state := await self._server.state()) is None or not state.is_synchronized:
@@ -145,16 +145,16 @@ class Redis(ReplicatedType):
         """Return True if a standby has lost its data, or if its primary has stopped and properties have changed."""
         if state is None:
             return not await self._server.has_data()
-        previous, self._stream = self._stream, state.stream
-        is_interrupted = not state.is_synchronized or state.stream != previous
+        previous, self._replid = self._replid, state.replid
+        is_interrupted = not state.is_synchronized or state.replid != previous
         return self._followed is not None and is_interrupted and await self._is_outdated()
 
     async def _follow(self, primary: Replica | None) -> None:
-        self._stands_by = True
+        self._is_standby = True
         if primary == self._followed:
             return
         await self._server.kill_script()
-        is_unknown = self._followed is None and NO_STATE in self._server.refusal
+        is_unknown = self._followed is None and NO_STATE_ERROR in self._server.refusal
         if is_unknown and "keys=" in await self._send("INFO", "keyspace"):
             await self._refuse_overwrite()
         await self._send_primary(primary)
@@ -163,16 +163,16 @@ class Redis(ReplicatedType):
     @override
     def details(self) -> ReplicaDetails:
         """Report a stall if a standby cannot reach its primary."""
-        primary = self._followed if self._stands_by else None
-        if primary is None or running_time_s() - self._connected_s < CONNECT_S:
+        primary = self._followed if self._is_standby else None
+        if primary is None or running_time_s() - self._connected_s < CONNECT_STALL_S:
             return ReplicaDetails()
         place = f"{primary.node} ({primary.address}, port {self._server.settings.tls_port})"
         return ReplicaDetails(stall=f"it cannot reach the primary on {place}")
 
     async def _send_primary(self, primary: Replica | None) -> None:
-        plain = primary is not None and await self._changeover.needs_plain(primary.address)
+        plain = primary is not None and await self._tls_migration.needs_plaintext(primary.address)
         with _as_failure():
-            await self._server.follow(primary.address if primary is not None else None, plain=plain)
+            await self._server.follow(primary.address if primary is not None else None, plaintext=plain)
 
     async def _is_connected(self, state: RedisState | None) -> bool:
         """Return False if the standby reports that its link is down.
@@ -180,12 +180,12 @@ class Redis(ReplicatedType):
         During its first full resync, it has no `state`.
         """
         if state is not None:
-            return state.is_synchronized or state.is_copying
+            return state.is_synchronized or state.is_resyncing
         try:
-            said = await self._server.send("INFO", "replication")
+            info = await self._server.send("INFO", "replication")
         except CommandFailed:
             return True
-        return "master_link_status:up" in said or "master_sync_in_progress:1" in said
+        return "master_link_status:up" in info or "master_sync_in_progress:1" in info
 
     async def _check_access(self, state: RedisState | None) -> None:
         """Renew the credentials, and migrate to TLS. If that fails, the replica still reports its position."""
@@ -195,12 +195,12 @@ class Redis(ReplicatedType):
         try:
             await server.renew()
             if self._is_primary:
-                await self._changeover.check_primary()
+                await self._tls_migration.check_primary()
             elif primary is not None and not server.is_secured:
                 if state is not None and state.is_secured:
                     await server.secure()
                     await self._send_primary(primary)
-                elif server.follows_plain or state is None or not (state.is_synchronized or state.is_copying):
+                elif server.follows_plaintext or state is None or not (state.is_synchronized or state.is_resyncing):
                     await self._send_primary(primary)  # Redis ignores it if nothing has changed
         except (CommandFailed, ResourceProblem) as problem:
             self._access_problem = f"the certificates and rights of Redis were not renewed: {problem}"
@@ -227,14 +227,14 @@ class Redis(ReplicatedType):
         if self._server.running:
             state = await self._repaired_state()
             await self._check_access(state)
-            if self._stands_by and await self._must_stop(state):
+            if self._is_standby and await self._must_stop(state):
                 await (self._server.kill() if state is None else self._server.stop())
-            elif state is None or state.is_copying:
+            elif state is None or state.is_resyncing:
                 return None
             else:
                 return (await self._mark(state) if self._is_primary else state).position
-        if self._stands_by:
-            await self._start_again()
+        if self._is_standby:
+            await self._restart_standby()
         elif self._stopped_at is None and await self._server.has_data():
             await self._start()
             state = await self._server.state()
@@ -245,12 +245,12 @@ class Redis(ReplicatedType):
     async def _repaired_state(self) -> RedisState | None:
         """Return the running server's state, after undoing client commands that would prevent a failover."""
         state = await self._server.state()
-        if state is None and self._stands_by and self._followed is None:
+        if state is None and self._is_standby and self._followed is None:
             await self._server.kill_script()
-        elif state is not None and self._stands_by and not state.is_replica:
+        elif state is not None and self._is_standby and not state.is_replica:
             self.context.log("undoing REPLICAOF NO ONE, because the cluster chooses the primary", level="warning")
             await self._send_primary(self._followed)
-        elif state is not None and not state.is_on_disk and not state.is_copying:
+        elif state is not None and not state.aof_enabled and not state.is_resyncing:
             self.context.log("undoing CONFIG SET appendonly no, because the cluster decides about it", level="warning")
             await self._send("CONFIG", "SET", "appendonly", "yes")
         else:
@@ -261,18 +261,18 @@ class Redis(ReplicatedType):
     def problem(self) -> str:
         """Return why a running server does not report its state, or why its replication is insecure."""
         server = self._server
-        if not (self._is_primary or self._stands_by):
+        if not (self._is_primary or self._is_standby):
             return ""
         if server.refusal:
             return f"Redis does not say what it has: {server.refusal}" if "LOADING" not in server.refusal else ""
-        if self._changeover.plain_followers if self._is_primary else server.follows_plain:
+        if self._tls_migration.plaintext_replicas if self._is_primary else server.follows_plaintext:
             return (
                 "the replication is not encrypted; restart the nodes that still run Redis under an older version of "
                 f"Quorate, and open TCP port {server.settings.tls_port} between all nodes"
             )
         return self._access_problem
 
-    async def _start_again(self) -> None:
+    async def _restart_standby(self) -> None:
         """Restart a standby that has exited, if it has data. If that fails, the next check retries."""
         followed = self._followed
         if not await self._server.has_data():
@@ -281,7 +281,7 @@ class Redis(ReplicatedType):
             await self.stand_by(followed)
         except ResourceProblem:
             await self._server.kill()
-            self._stands_by, self._followed = True, followed
+            self._is_standby, self._followed = True, followed
             raise
 
     async def _mark(self, state: RedisState) -> RedisState:
@@ -295,7 +295,7 @@ class Redis(ReplicatedType):
             return state
         else:
             try:
-                await self._server.send(*written.library())
+                await self._server.send(*written.store_command())
             except CommandFailed:  # Redis rejects writes now, for example at maxmemory
                 return state
         return await self._read_mark(written)
@@ -323,8 +323,8 @@ class Redis(ReplicatedType):
         if state is None:
             raise CannotComeOnlineHere(f"there is no replica of the database in {self._server.settings.data_folder}")
         await self._send("REPLICAOF", "NO", "ONE")
-        self._is_primary, self._stands_by = True, False
-        self._changeover.begin_as_primary()
+        self._is_primary, self._is_standby = True, False
+        self._tls_migration.begin_as_primary()
         # The marks of a generation must increase, even if the state was lost before a restart.
         mark = max((state.mark, *promotion.reached[1:2]))
         written = replace(state, generation=promotion.generation, mark=mark + 1)
@@ -357,7 +357,7 @@ class Redis(ReplicatedType):
         state = await self._server.state() if self._is_primary and self._server.running else None
         if state is not None:
             await self._mark(state)
-        self._is_primary = self._stands_by = False
+        self._is_primary = self._is_standby = False
         self._followed = self._stopped_at = None
         if not await self._server.stop():
             self.context.log("Redis was killed, because it did not stop in time", level="warning")
@@ -365,7 +365,7 @@ class Redis(ReplicatedType):
     @override
     async def terminate(self) -> None:
         """Kill all processes of the server."""
-        self._is_primary = self._stands_by = False
+        self._is_primary = self._is_standby = False
         self._followed = self._stopped_at = None
         await self._server.kill()
 

@@ -9,11 +9,18 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.resources.existing_data import require_no_server
-from quorate.resources.long_steps import wait_with_progress, within
-from quorate.resources.packages import install_step
-from quorate.resources.redis.access import CLUSTER_USER, REPLICA_USER, REPLICATION, KeyFiles, password_rules, user_lines
+from quorate.resources.long_steps import wait_with_progress, with_timeout
+from quorate.resources.packages import install_hint
+from quorate.resources.redis.access import (
+    CLUSTER_USER,
+    REPLICA_USER,
+    REPLICATION_COMMANDS,
+    KeyFiles,
+    acl_lines,
+    password_rules,
+)
 from quorate.resources.redis.manifest import Settings
-from quorate.resources.redis.state import DETAILS, READ, RedisState, lost_state, read_state
+from quorate.resources.redis.state import INFO_COMMAND, READ_COMMAND, RedisState, infer_lost_state, parse_state
 from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, ServerPorts
 from quorate.resources.server_processes import REDIS_IDENTITY, ServerKey
 from quorate.runtime.shell_scripts import read_script, shell_command
@@ -25,28 +32,28 @@ CALL_TIMEOUT_MS: Final = 10_000
 STOP_TIMEOUT_S: Final = 30.0
 """The timeout for a graceful stop. Redis itself waits up to 10 s for its replicas to catch up."""
 INTERVAL_S: Final = 0.02
-LONGEST_INTERVAL_S: Final = 0.5
+MAX_INTERVAL_S: Final = 0.5
 KILL_ATTEMPTS: Final = 10
-NOBODY: Final = ("127.0.0.1", "0")
+NO_PRIMARY: Final = ("127.0.0.1", "0")
 """An address that no server can have. A replica of it receives no changes, and accepts no writes from clients."""
 SOCKET: Final = "quorate.socket"
-SECURED: Final = "quorate.secured"
+SECURED_MARKER: Final = "quorate.secured"
 """The marker file in the data directory that forbids replication without TLS (`Changeover`)."""
-NO_STATE: Final = "Function not found"
+NO_STATE_ERROR: Final = "Function not found"
 """Part of the error from a server whose data lack the cluster's function, and so have no identity."""
-FOREIGN_STATE: Final = "script with write flag"
+FOREIGN_STATE_ERROR: Final = "script with write flag"
 """Part of the error that Redis returns if a client has replaced the cluster's function with one that may write."""
-NOTE_IDENTITY: Final = read_script(__file__, "note-identity", REDIS_IDENTITY=REDIS_IDENTITY)
-NOTE_SECURED: Final = read_script(__file__, "note-secured", SECURED=SECURED)
+WRITE_IDENTITY: Final = read_script(__file__, "note-identity", REDIS_IDENTITY=REDIS_IDENTITY)
+MARK_SECURED: Final = read_script(__file__, "note-secured", SECURED=SECURED_MARKER)
 
 WRITE_LIMITS: Final = ("maxmemory", "min-replicas-to-write")
 """The settings that can make Redis reject writes."""
 FOREIGN_FILES, NO_TLS, NOT_SECURED = 3, 4, 5
 PREPARE: Final = read_script(
-    __file__, "prepare", NO_TLS=NO_TLS, SECURED=SECURED, FOREIGN_FILES=FOREIGN_FILES, NOT_SECURED=NOT_SECURED
+    __file__, "prepare", NO_TLS=NO_TLS, SECURED=SECURED_MARKER, FOREIGN_FILES=FOREIGN_FILES, NOT_SECURED=NOT_SECURED
 )
 START: Final = read_script(__file__, "start")
-DROPPED: Final = "/certificate/b; /(MASTER|master) |socket for SYNC|overcommit/d"
+LOG_FILTER: Final = "/certificate/b; /(MASTER|master) |socket for SYNC|overcommit/d"
 """A sed script that drops the messages that the server repeats every second while it has no primary."""
 SEND: Final = read_script(__file__, "send")
 HAS_ANY: Final = read_script(__file__, "has-any")
@@ -67,7 +74,7 @@ class Server:
         """The password that the running server expects. The property may already have a new one."""
         self.is_secured = True
         """False if the running server may still replicate with release 2 servers."""
-        self.follows_plain = False
+        self.follows_plaintext = False
         """True if the running server follows its primary without TLS."""
         self.files = KeyFiles(context.resource_id)
         self._own_password = ""
@@ -77,7 +84,7 @@ class Server:
         """Why the server did not report its state at the last query. Empty if it did."""
         self._known: RedisState | None = None
         """The last state that the running server reported while the cluster's function was intact."""
-        self._noted = ""
+        self._written_identity = ""
         """The identity that was written to the data directory since the start."""
         self._context = context
         self._on_end = on_end
@@ -120,17 +127,17 @@ class Server:
     async def start(self) -> None:
         """Start the server as a replica without a primary, and wait until it has loaded its data."""
         await self.kill()
-        self._ports = ports_of(self.settings)
+        self._ports = server_ports(self.settings)
         try:
             await self._ports.require_free()
         finally:  # if a server with our data has the port, that error wins: it is no reason for a failover
             await require_no_server(ServerKey("redis", self.settings.data_folder, self.settings.user))
         self._started_with, self._own_password = await self._password(), secrets.token_hex(32)
-        self._known, self._noted = None, ""
-        self.is_secured, self.follows_plain = await self._prepare(), False
+        self._known, self._written_identity = None, ""
+        self.is_secured, self.follows_plaintext = await self._prepare(), False
         self._credentials = credentials = await self._current_credentials()
         await self.files.write(self.settings.user, credentials, self._own_password)
-        argv = shell_command(START, self.settings.data_folder, DROPPED)
+        argv = shell_command(START, self.settings.data_folder, LOG_FILTER)
         result = await self._call(argv, CONFIGURATION=self._configuration(credentials))
         if result.exit_code != 0:
             raise ResourceFailed(f"Redis was not started: {result.text}")
@@ -153,7 +160,7 @@ class Server:
         if result.exit_code == NO_TLS:
             raise CannotComeOnlineHere(
                 "Redis on this node was built without TLS, which its replicas need; build it with BUILD_TLS=yes, or: "
-                + install_step("redis-server")
+                + install_hint("redis-server")
             )
         if result.exit_code == FOREIGN_FILES:
             directory = self.settings.data_folder
@@ -174,7 +181,7 @@ class Server:
             if not self._runs:
                 raise ResourceFailed("Redis exited during its start; its messages are in the cluster log")
             await asyncio.sleep(interval_s)
-            interval_s = min(interval_s * 1.2, LONGEST_INTERVAL_S)
+            interval_s = min(interval_s * 1.2, MAX_INTERVAL_S)
 
     def _configuration(self, credentials: Credentials) -> str:
         own, files = self.settings, self.files
@@ -182,7 +189,7 @@ class Server:
         lines = [f"{name.replace('_', '-')} {value}" for name, _, value in given]
         lines += [f"bind {' '.join(own.listen_addresses)}", f"port {own.port}", "protected-mode no"]
         lines += [f"unixsocket {SOCKET}", "unixsocketperm 700"]
-        lines += user_lines(
+        lines += acl_lines(
             self._started_with,
             self._own_password,
             credentials.passwords,
@@ -190,11 +197,15 @@ class Server:
             client_functions=own.client_functions,
         )
         lines += [f"tls-port {own.tls_port}", "tls-protocols TLSv1.3", "tls-auth-clients yes", "tls-replication yes"]
-        lines += [f"tls-ca-cert-file {files.ca_file}", f"tls-cert-file {files.own}", f"tls-key-file {files.own}"]
+        lines += [
+            f"tls-ca-cert-file {files.ca_file}",
+            f"tls-cert-file {files.certificate_file}",
+            f"tls-key-file {files.certificate_file}",
+        ]
         lines += [f"masteruser {REPLICA_USER}", f"masterauth {credentials.passwords[0]}"]
         lines += [f"replica-announce-port {own.port}"]  # clients that discover replicas cannot use the TLS port
         lines += ["appendonly yes", 'save ""', "repl-diskless-sync-delay 0"]
-        lines += [f"replicaof {' '.join(NOBODY)}", f"replica-announce-ip {_quoted(self._context.node)}"]
+        lines += [f"replicaof {' '.join(NO_PRIMARY)}", f"replica-announce-ip {_quoted(self._context.node)}"]
         return "\n".join(lines)
 
     async def _password(self) -> str:
@@ -215,9 +226,11 @@ class Server:
         if previous is None or current == previous:
             return
         await self.files.write(self.settings.user, current, self._own_password)
-        await self.send("CONFIG", "SET", "tls-cert-file", self.files.own)  # makes Redis reload all its TLS files
+        await self.send(
+            "CONFIG", "SET", "tls-cert-file", self.files.certificate_file
+        )  # makes Redis reload all its TLS files
         await self.send("ACL", "SETUSER", REPLICA_USER, *password_rules(*current.passwords))
-        if not self.follows_plain:
+        if not self.follows_plaintext:
             await self.send("CONFIG", "SET", "masterauth", secret=current.passwords[0])
         if not set(previous.issuers) <= set(current.issuers):
             # An evicted node may be connected. Redis does not identify the peer, so force all links to reconnect.
@@ -229,39 +242,52 @@ class Server:
         """Permanently disable replication with the clients' password. Raise CommandFailed."""
         if self.is_secured:
             return
-        if self.follows_plain:
+        if self.follows_plaintext:
             await self.follow(None)
-        await self.send("ACL", "SETUSER", "default", *(f"-{command}" for command in REPLICATION))
+        await self.send("ACL", "SETUSER", "default", *(f"-{command}" for command in REPLICATION_COMMANDS))
         await self.send("CLIENT", "KILL", "TYPE", "replica", "USER", "default")
-        result = await self._call(shell_command(NOTE_SECURED, self.settings.data_folder))
+        result = await self._call(shell_command(MARK_SECURED, self.settings.data_folder))
         if result.exit_code != 0:
             raise CommandFailed(result.text)
         self.is_secured = True
 
-    async def follow(self, address: str | None, *, plain: bool = False) -> None:
+    async def follow(self, address: str | None, *, plaintext: bool = False) -> None:
         """Follow the primary at `address`, or none.
 
-        With `plain`, connect without TLS, like release 2. Raise CommandFailed.
+        With `plaintext`, connect without TLS, like release 2. Raise CommandFailed.
         """
         assert self._credentials is not None
-        if plain != self.follows_plain:
-            await self.send("REPLICAOF", *NOBODY)  # so that no connection uses one mode's password in the other mode
-            way = ("tls-replication", "no" if plain else "yes", "masteruser", "" if plain else REPLICA_USER)
-            password = self._started_with if plain else self._credentials.passwords[0]
-            await self.send("CONFIG", "SET", *way, "masterauth", secret=password)
-            self.follows_plain = plain
-        port = self.settings.port if plain else self.settings.tls_port
-        await self.send("REPLICAOF", *((address, str(port)) if address else NOBODY))
+        if plaintext != self.follows_plaintext:
+            await self.send(
+                "REPLICAOF", *NO_PRIMARY
+            )  # so that no connection uses one mode's password in the other mode
+            options = ("tls-replication", "no" if plaintext else "yes", "masteruser", "" if plaintext else REPLICA_USER)
+            password = self._started_with if plaintext else self._credentials.passwords[0]
+            await self.send("CONFIG", "SET", *options, "masterauth", secret=password)
+            self.follows_plaintext = plaintext
+        port = self.settings.port if plaintext else self.settings.tls_port
+        await self.send("REPLICAOF", *((address, str(port)) if address else NO_PRIMARY))
 
-    async def state_at(self, address: str, *, plain: bool) -> RedisState | None:
-        """Query the state of the server at `address`. With `plain`, connect without TLS. Raise CommandFailed."""
+    async def state_at(self, address: str, *, plaintext: bool) -> RedisState | None:
+        """Query the state of the server at `address`. With `plaintext`, connect without TLS. Raise CommandFailed."""
         assert self._credentials is not None
-        if plain:
-            way, password = ["-p", str(self.settings.port)], self._started_with
+        if plaintext:
+            options, password = ["-p", str(self.settings.port)], self._started_with
         else:
-            way, password = ["-p", str(self.settings.tls_port), "--user", REPLICA_USER], self._credentials.passwords[0]
-            way += ["--tls", "--cacert", self.files.ca_file, "--cert", self.files.own, "--key", self.files.own]
-        return read_state(await self._run_client(("-h", address, *way, *READ), password))
+            options, password = (
+                ["-p", str(self.settings.tls_port), "--user", REPLICA_USER],
+                self._credentials.passwords[0],
+            )
+            options += [
+                "--tls",
+                "--cacert",
+                self.files.ca_file,
+                "--cert",
+                self.files.certificate_file,
+                "--key",
+                self.files.certificate_file,
+            ]
+        return parse_state(await self._run_client(("-h", address, *options, *READ_COMMAND), password))
 
     async def send(self, *command: str, secret: str = "") -> str:
         """Send a command to this server, and return the reply. `secret` is a final argument that is kept out of argv.
@@ -285,39 +311,39 @@ class Server:
         except CommandFailed as problem:
             self.refusal = str(problem)
             return None
-        self.refusal = "" if state is not None else f"{NO_STATE}: quorate_state"
+        self.refusal = "" if state is not None else f"{NO_STATE_ERROR}: quorate_state"
         return state
 
     async def _stored_state(self) -> RedisState | None:
         """Return the state from the cluster's function, or None if that is missing or replaced. Raise CommandFailed."""
         try:
-            state = read_state(await self.send(*READ))
+            state = parse_state(await self.send(*READ_COMMAND))
         except CommandFailed as problem:
-            if NO_STATE in str(problem) or FOREIGN_STATE in str(problem):
+            if NO_STATE_ERROR in str(problem) or FOREIGN_STATE_ERROR in str(problem):
                 return None
             raise
         if state is None or (self._known is not None and not state.can_follow(self._known)):
             return None
         self._known = state
-        if state.data != self._noted:
-            result = await self._call(shell_command(NOTE_IDENTITY, self.settings.data_folder, state.data))
-            self._noted = state.data if result.exit_code == 0 else ""
+        if state.data != self._written_identity:
+            result = await self._call(shell_command(WRITE_IDENTITY, self.settings.data_folder, state.data))
+            self._written_identity = state.data if result.exit_code == 0 else ""
         return state
 
     async def _lost_state(self) -> RedisState | None:
         noted = await self._call(shell_command(READ_IDENTITY, self.settings.data_folder))
-        return lost_state(await self.send(*DETAILS), self._known, noted.output.strip())
+        return infer_lost_state(await self.send(*INFO_COMMAND), self._known, noted.output.strip())
 
     async def store(self, state: RedisState) -> None:
         """Store the identity, generation and mark, even if Redis rejects writes from clients. Raise CommandFailed."""
         self._known = state
         try:
-            await self.send(*state.library())
+            await self.send(*state.store_command())
         except CommandFailed:
             limits = (await self.send("CONFIG", "GET", *WRITE_LIMITS)).split()
             await self.send("CONFIG", "SET", *(word for name in WRITE_LIMITS for word in (name, "0")))
             try:
-                await self.send(*state.library())
+                await self.send(*state.store_command())
             finally:
                 await self.send("CONFIG", "SET", *limits)
 
@@ -335,7 +361,7 @@ class Server:
         if not self._runs:
             return True
         self._runs = False
-        ended = within(STOP_TIMEOUT_S, self._shut_down())
+        ended = with_timeout(STOP_TIMEOUT_S, self._shut_down())
         try:
             await wait_with_progress(self._context, "waiting until the replicas have everything", ended)
         except TimeoutError:
@@ -354,7 +380,7 @@ class Server:
                 if str(problem) != refusal:
                     self._context.log(f"Redis does not stop yet: {problem}", level="warning")
                 refusal = str(problem)
-                await asyncio.sleep(LONGEST_INTERVAL_S)
+                await asyncio.sleep(MAX_INTERVAL_S)
             else:
                 await self._ended.wait()
 
@@ -383,7 +409,7 @@ class Server:
             self._on_end()
 
 
-def ports_of(settings: Settings) -> ServerPorts:
+def server_ports(settings: Settings) -> ServerPorts:
     """Return the addresses and ports on which the server must listen."""
     words = [word for entry in settings.listen_addresses for word in entry.split()]
     wildcards = {"*": ALL_IPV4, "::*": ALL_IPV6}

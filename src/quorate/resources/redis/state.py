@@ -17,11 +17,11 @@ from typing import Final
 from quorate.model.base import LocalValue, field, replace
 from quorate.sdk.replicated_type import ReplicaPosition
 
-READ: Final = ("FCALL_RO", "quorate_state", "0")
-"""The command whose output `read_state` parses."""
-DETAILS: Final = ("INFO", "replication", "persistence", "keyspace")
-"""The command whose output `lost_state` parses."""
-LATE_S: Final = 3
+READ_COMMAND: Final = ("FCALL_RO", "quorate_state", "0")
+"""The command whose output `parse_state` parses."""
+INFO_COMMAND: Final = ("INFO", "replication", "persistence", "keyspace")
+"""The command whose output `infer_lost_state` parses."""
+MAX_LAG_S: Final = 3
 """Replicas acknowledge every second. One whose lag exceeds this no longer counts as a follower."""
 
 LIBRARY: Final = """#!lua name=quorate
@@ -48,16 +48,16 @@ class RedisState(LocalValue, kw_only=True):
     """True if the primary has recorded that all replicas use TLS (`Changeover`)."""
     offset: int = 0
     """The replication offset: the bytes sent to replicas, or received from the primary, since the start."""
-    stream: str = ""
+    replid: str = ""
     """The replication ID. It changes whenever a primary starts."""
     changes: int = 0
     """A counter that differs if the data have changed (`rdb_changes_since_last_save`)."""
     is_replica: bool = False
-    is_on_disk: bool = True
+    aof_enabled: bool = True
     """False if the append-only file has been turned off."""
     is_synchronized: bool = False
     """True if the server's link to its primary is up, and the initial sync is complete."""
-    is_copying: bool = False
+    is_resyncing: bool = False
     """True during a full resync from the primary."""
     followers: Mapping[str, int] = field(default_factory=dict)
     """The offset that each replica has acknowledged."""
@@ -74,36 +74,36 @@ class RedisState(LocalValue, kw_only=True):
 
     def can_follow(self, previous: RedisState) -> bool:
         """Return False if no primary could have written this state after `previous`."""
-        return self.stream != previous.stream or (self.data == previous.data and self.stamp >= previous.stamp)
+        return self.replid != previous.replid or (self.data == previous.data and self.stamp >= previous.stamp)
 
-    def library(self) -> tuple[str, ...]:
+    def store_command(self) -> tuple[str, ...]:
         """Return the `FUNCTION LOAD` command that stores the identity, generation and mark."""
         code = LIBRARY.format(data=self.data, generation=self.generation, mark=self.mark, secured=self.is_secured)
         return ("FUNCTION", "LOAD", "REPLACE", code)
 
 
-def read_state(text: str) -> RedisState | None:
+def parse_state(text: str) -> RedisState | None:
     """Parse the state that a server has reported. Return None if a client has replaced the function."""
     try:
-        return _read_state(text)
+        return _parse_state(text)
     except (ValueError, KeyError):
         return None
 
 
-def lost_state(details: str, known: RedisState | None, noted: str) -> RedisState | None:
+def infer_lost_state(details: str, known: RedisState | None, stored_identity: str) -> RedisState | None:
     """Return what a server without the function is sure to have, or None if it may have lost its data too.
 
-    `known` is the last state since the server started. `noted` is the identity from the file next to the data.
+    `known` is the last state since the server started. `stored_identity` is the identity from the file next to the data.
     """
-    state = read_state(f"{known.data if known else noted} 0 0\n{details}")
-    if state is None or (state.is_replica and not state.is_on_disk):
+    state = parse_state(f"{known.data if known else stored_identity} 0 0\n{details}")
+    if state is None or (state.is_replica and not state.aof_enabled):
         return None  # after a failed full resync, a replica is in this state and has no data
-    if known is not None and known.stream == state.stream:
+    if known is not None and known.replid == state.replid:
         return replace(state, is_lost=True, generation=known.generation, mark=known.mark)
     return replace(state, is_lost=True) if known is not None or "keys=" in details else None
 
 
-def _read_state(text: str) -> RedisState:
+def _parse_state(text: str) -> RedisState:
     first, *lines = text.splitlines()
     found = _FIRST_LINE.fullmatch(first)
     if found is None:
@@ -111,7 +111,9 @@ def _read_state(text: str) -> RedisState:
     data, generation, mark = found.groups()
     values = dict(line.split(":", 1) for line in lines if ":" in line)
     replicas = (
-        dict(part.split("=", 1) for part in value.split(",")) for name, value in values.items() if _is_one(name)
+        dict(part.split("=", 1) for part in value.split(","))
+        for name, value in values.items()
+        if _is_replica_field(name)
     )
     # After a restart, Redis 7 reports offset 0. Redis 8 reports another one, which no primary has confirmed.
     has_only_restarted = values["role"] == "slave" and values.get("repl_backlog_active") == "0"
@@ -120,27 +122,27 @@ def _read_state(text: str) -> RedisState:
         generation=int(generation),
         mark=int(mark),
         is_secured=values.get("secured") == "1",
-        offset=0 if has_only_restarted else _count(values["master_repl_offset"]),
-        stream=values["master_replid"],
+        offset=0 if has_only_restarted else _parse_offset(values["master_repl_offset"]),
+        replid=values["master_replid"],
         changes=int(values["rdb_changes_since_last_save"]),
         is_replica=values["role"] == "slave",
-        is_on_disk=values["aof_enabled"] == "1",
+        aof_enabled=values["aof_enabled"] == "1",
         is_synchronized=values.get("master_link_status") == "up",
-        is_copying=values.get("master_sync_in_progress") == "1",
+        is_resyncing=values.get("master_sync_in_progress") == "1",
         followers={
-            one["ip"]: _count(one["offset"])
+            one["ip"]: _parse_offset(one["offset"])
             for one in replicas
-            if one["state"] == "online" and int(one["lag"]) <= LATE_S
+            if one["state"] == "online" and int(one["lag"]) <= MAX_LAG_S
         },
     )
 
 
-def _count(text: str) -> int:
+def _parse_offset(text: str) -> int:
     """Parse a non-negative 63-bit integer, which fits into the cluster's records. Raise ValueError."""
     if not 0 <= int(text) < 1 << 63:
         raise ValueError(text)
     return int(text)
 
 
-def _is_one(name: str) -> bool:
+def _is_replica_field(name: str) -> bool:
     return name.startswith("slave") and name.removeprefix("slave").isdecimal()

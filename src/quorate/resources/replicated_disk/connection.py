@@ -20,7 +20,7 @@ _CONNECT, _CHANGE_CONNECTION = 10, 29
 _CONTEXT, _RESOURCE, _OWN_ADDRESS, _PEER_ADDRESS = 2, 2, 3, 4
 _SETTINGS, _SECRET, _HASH, _DISCARD_MY_DATA = 5, 1, 2, 25
 _SUCCESSES: Final = (1, 2, 101)
-_NUMBERS: Final = {
+_NET_OPTIONS: Final = {
     6: 3,  # protocol C: a write completes when both disks have it
     7: 1,  # connect-int: seconds between connection attempts
     9: 1,  # ping-int (1 s) and ping-timeout (in tenths of a second): when a peer counts as dead
@@ -33,19 +33,19 @@ Endpoints = tuple[str, str, int]
 """The local address, the peer's address, and the port of both."""
 
 
-def connect(resource: str, endpoints: Endpoints, secret: str, *, gives_up_changes: bool) -> None:
+def connect(resource: str, endpoints: Endpoints, secret: str, *, discard_my_data: bool) -> None:
     """Start connecting a DRBD resource to its peer. Raises OSError."""
-    numbers = (attribute(kind, struct.pack("=I", value)) for kind, value in _NUMBERS.items())
-    settings = (text(_SECRET, secret), text(_HASH, "sha256"), attribute(_DISCARD_MY_DATA, bytes([gives_up_changes])))
-    _order(_CONNECT, text(_RESOURCE, resource) + _addresses(endpoints), b"".join((*settings, *numbers)))
+    numbers = (attribute(kind, struct.pack("=I", value)) for kind, value in _NET_OPTIONS.items())
+    settings = (text(_SECRET, secret), text(_HASH, "sha256"), attribute(_DISCARD_MY_DATA, bytes([discard_my_data])))
+    _send_command(_CONNECT, text(_RESOURCE, resource) + _addresses(endpoints), b"".join((*settings, *numbers)))
 
 
 def change_secret(endpoints: Endpoints, secret: str) -> None:
     """Change the shared secret for a connection's next connection attempt. Raises OSError."""
-    _order(_CHANGE_CONNECTION, _addresses(endpoints), text(_SECRET, secret))
+    _send_command(_CHANGE_CONNECTION, _addresses(endpoints), text(_SECRET, secret))
 
 
-def _order(command: int, context: bytes, settings: bytes) -> None:
+def _send_command(command: int, context: bytes, settings: bytes) -> None:
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, _GENERIC) as kernel:
         found = _request(kernel, _CONTROL, _GET_FAMILY, text(_FAMILY_NAME, "drbd"))
         (family,) = struct.unpack("=H", netlink.attributes(found)[_FAMILY_ID])

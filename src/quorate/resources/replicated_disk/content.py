@@ -14,14 +14,14 @@ from quorate.model.base import LocalValue, Value
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
 BLOCK_BYTES: Final = 4096
-_HEAD: Final = struct.Struct(">7Q2I")
+_HEADER: Final = struct.Struct(">7Q2I")
 """The size in sectors, four UUIDs, the device UUID, an unused field, the flags and the magic number."""
 _MAGIC_NUMBERS: Final = (0x8374026B, 0x8374026C)
 _CONSISTENT, _WAS_UP_TO_DATE = 1 << 0, 1 << 4
 JUST_CREATED: Final = 4
 
 
-class Ancestry(Value, frozen=True, kw_only=True):
+class GenerationIds(Value, frozen=True, kw_only=True):
     """DRBD's generation identifiers (UUIDs) for one disk, without the role bit."""
 
     current: int = JUST_CREATED
@@ -37,17 +37,17 @@ class Ancestry(Value, frozen=True, kw_only=True):
 class Metadata(LocalValue, kw_only=True):
     """DRBD's on-disk metadata."""
 
-    ancestry: Ancestry = Ancestry()
+    ancestry: GenerationIds = GenerationIds()
     size_bytes: int = 0
     """The size of the replicated device."""
     identity: int = 0
     """The identity that the data got at their resource's first start. DRBD keeps it as the device UUID, but ignores
     it."""
-    is_whole: bool = False
+    is_up_to_date: bool = False
     """False during a resync (Inconsistent), and if an administrator has marked the data Outdated."""
 
 
-class Content(LocalValue, kw_only=True):
+class DiskContent(LocalValue, kw_only=True):
     """What a node finds on its backing disk."""
 
     size_bytes: int
@@ -67,17 +67,17 @@ class Content(LocalValue, kw_only=True):
         return not self.signatures and (self.metadata is None or self.metadata.ancestry.current == JUST_CREATED)
 
 
-def metadata_in(block: bytes) -> Metadata | None:
+def parse_metadata(block: bytes) -> Metadata | None:
     """Parse the DRBD 8 metadata in the last full block of a disk. Return None if there are none."""
-    sectors, current, base, *previous, identity, _, flags, magic = _HEAD.unpack_from(block)
+    sectors, current, base, *previous, identity, _, flags, magic = _HEADER.unpack_from(block)
     if magic not in _MAGIC_NUMBERS:
         return None
-    ancestry = Ancestry(current=current & ~1, base=base & ~1, former=tuple(uuid & ~1 for uuid in previous))
-    is_whole = bool(flags & _CONSISTENT and flags & _WAS_UP_TO_DATE)
-    return Metadata(ancestry=ancestry, size_bytes=sectors * 512, identity=identity, is_whole=is_whole)
+    ancestry = GenerationIds(current=current & ~1, base=base & ~1, former=tuple(uuid & ~1 for uuid in previous))
+    is_up_to_date = bool(flags & _CONSISTENT and flags & _WAS_UP_TO_DATE)
+    return Metadata(ancestry=ancestry, size_bytes=sectors * 512, identity=identity, is_up_to_date=is_up_to_date)
 
 
-def foreign_data(content: Content) -> str:
+def foreign_data_problem(content: DiskContent) -> str:
     """Describe the existing data that must not be overwritten, and the remedy. Return "" if the disk is empty."""
     if content.is_empty:
         return ""
@@ -87,7 +87,7 @@ def foreign_data(content: Content) -> str:
 
 
 def choose_resync(
-    content: Content, device: str, source: Metadata, *, has_failed: bool, takes_over: bool
+    content: DiskContent, device: str, source: Metadata, *, has_failed: bool, takes_over: bool
 ) -> Literal["changes", "everything"]:
     """Choose a partial or full resync from `source`. Raise CannotComeOnlineHere if the disk must not be changed.
 
@@ -114,7 +114,7 @@ def choose_resync(
         return "changes" if is_related and not has_failed else "everything"
     if takes_over and is_behind:
         return "changes"
-    reason = foreign_data(content)
+    reason = foreign_data_problem(content)
     if takes_over and own is not None:
         reason = (
             "it has changes that the primary lacks; check which of the two you need, or give this node an empty disk"

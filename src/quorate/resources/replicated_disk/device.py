@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import Literal, Protocol
 
 from quorate.files.drbd import Status
-from quorate.resources.replicated_disk.content import Content, Metadata
+from quorate.resources.replicated_disk.content import DiskContent, Metadata
 from quorate.resources.replicated_disk.pair import Position
 
-Note = Position | int | Literal["new", "failed"]
+LocalState = Position | int | Literal["new", "failed"]
 """The local state on a node's system disk: its replica's last position as primary, or that it has no usable data.
 
 A number is the identity of data that this node has started to create."""
@@ -21,11 +21,11 @@ class Device(Protocol):
         """Return the status of the device, or None if it is down or was forced down."""
         ...
 
-    def is_outdated(self) -> bool:
+    def is_misconfigured(self) -> bool:
         """Return True if the device is up with a disk or minor number that differs from the current properties."""
         ...
 
-    def hang(self) -> str:
+    def disk_hang(self) -> str:
         """Return a message if the backing disk hangs, or ""."""
         ...
 
@@ -33,7 +33,7 @@ class Device(Protocol):
         """Force-detach the backing disk: treat it as failed, and abort the requests that wait for it."""
         ...
 
-    async def content(self) -> Content:
+    async def content(self) -> DiskContent:
         """Return what is on the disk. The device must be down. Raise if something else is using the disk."""
         ...
 
@@ -45,11 +45,11 @@ class Device(Protocol):
         """Write the data's identity to the disk, in new metadata unless `keeps_data`. The device must be down."""
         ...
 
-    async def read_note(self) -> Note:
+    async def read_state(self) -> LocalState:
         """Return the local state. It is "failed" once a write has failed that may have reached the peer's disk."""
         ...
 
-    async def write_note(self, note: Note) -> None:
+    async def write_state(self, state: LocalState) -> None:
         """Replace the local state, and return once it is durable."""
         ...
 
@@ -61,7 +61,7 @@ class Device(Protocol):
         """Take the device down. If it is in use, kill its users and make all further I/O fail."""
         ...
 
-    async def connect(self, own: str, peer: str, port: int, secret: str, *, gives_up_changes: bool = False) -> None:
+    async def connect(self, own: str, peer: str, port: int, secret: str, *, discard_my_data: bool = False) -> None:
         """Start connecting to a peer that knows the same shared secret. The device must be disconnected."""
         ...
 
@@ -73,7 +73,7 @@ class Device(Protocol):
         """Drop the connection without notifying the peer, and return when no more data can arrive."""
         ...
 
-    def allow_alone(self, is_allowed: bool) -> None:
+    def allow_standalone(self, is_allowed: bool) -> None:
         """Set whether this node may become or remain Primary without its peer."""
         ...
 
@@ -93,6 +93,6 @@ class Device(Protocol):
         """Create an empty file system on the device, which must be Primary."""
         ...
 
-    async def pause(self, seconds: float) -> None:
+    async def sleep(self, seconds: float) -> None:
         """Sleep between two polls of the device."""
         ...

@@ -22,10 +22,10 @@ from quorate.files.paths import create_directory, write_file
 from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.resources.replicated_disks import device_of
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.packages import install_step
+from quorate.resources.packages import install_hint
 from quorate.resources.replicated_disk import connection
-from quorate.resources.replicated_disk.content import BLOCK_BYTES, Content, Metadata, metadata_in
-from quorate.resources.replicated_disk.device import Device, Note
+from quorate.resources.replicated_disk.content import BLOCK_BYTES, DiskContent, Metadata, parse_metadata
+from quorate.resources.replicated_disk.device import Device, LocalState
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.pair import Position
 from quorate.runtime.child_programs import ChildProgram
@@ -37,15 +37,15 @@ from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFai
 PROGRAM_TIMEOUT_S: Final = 60.0
 LONG_TIMEOUT_S: Final = 3600.0
 """The timeout for operations whose duration grows with the size of the disk."""
-HANDLER_SETTING: Final = Path("/sys/module/drbd/parameters/usermode_helper")
-FAILED, NOTE = drbd.FAILED, "note"
-"""After a disk error, the handler creates the marker `FAILED`, and truncates the file to which `NOTE` links."""
-DISK: Final = ("--fencing=resource-and-stonith", "--on-io-error=call-local-io-error", "--c-fill-target=1M")
+USERMODE_HELPER: Final = Path("/sys/module/drbd/parameters/usermode_helper")
+FAILED, STATE_LINK = drbd.FAILED, "note"
+"""After a disk error, the handler creates the marker `FAILED`, and truncates the file to which `STATE_LINK` links."""
+DISK_OPTIONS: Final = ("--fencing=resource-and-stonith", "--on-io-error=call-local-io-error", "--c-fill-target=1M")
 
 T = TypeVar("T")
 
 
-class _Noted(Value, frozen=True, kw_only=True):
+class _StoredState(Value, frozen=True, kw_only=True):
     note: Position | int
 
 
@@ -53,7 +53,7 @@ class KernelDevice(Device):
     """One DRBD device. `settings` returns the current properties, and `note` is the path of the local state file."""
 
     def __init__(self, context: Context, settings: Callable[[], Settings], note: Path) -> None:
-        self._context, self._current_settings, self._note = context, settings, note
+        self._context, self._current_settings, self._state_file = context, settings, note
         self._used: Settings | None = None
         """The properties with which this object brought the device up. None while it is down."""
         self._endpoints: connection.Endpoints = ("", "", 0)
@@ -63,7 +63,7 @@ class KernelDevice(Device):
         return self._used or self._current_settings()
 
     @property
-    def _marks(self) -> Path:
+    def _markers(self) -> Path:
         return drbd.marker_directory(self._settings.minor)
 
     @property
@@ -72,21 +72,21 @@ class KernelDevice(Device):
 
     @override
     def status(self) -> drbd.Status | None:
-        if self._used is None or (self._marks / drbd.ENDED).exists():
+        if self._used is None or (self._markers / drbd.ENDED).exists():
             return None
         # DRBD does not list a Secondary that has neither a disk nor a peer.
         empty = drbd.Status(connection="StandAlone", is_primary=False, disk="Diskless", peer_disk="DUnknown")
         return drbd.read_status(self._used.minor) or empty
 
     @override
-    def is_outdated(self) -> bool:
+    def is_misconfigured(self) -> bool:
         used, wanted = self._settings, self._current_settings()
         return (used.device, used.minor) != (wanted.device, wanted.minor)
 
     # ---------------------------------------------------------------- the disk and the local state
 
     @override
-    def hang(self) -> str:
+    def disk_hang(self) -> str:
         return self._context.mounts.disk_hang()
 
     @override
@@ -94,7 +94,7 @@ class KernelDevice(Device):
         await run(drbd.SETUP, "detach", self._minor, "--force")
 
     @override
-    async def content(self) -> Content:
+    async def content(self) -> DiskContent:
         await self._remove_leftover()
         return await read_content(await self._disk())
 
@@ -109,37 +109,45 @@ class KernelDevice(Device):
         await self._change_metadata("write-dev-uuid", f"{identity:016X}")
 
     async def _change_metadata(self, *argv: str) -> None:
-        await self._long("drbdmeta", "--force", self._minor, "v08", await self._disk(), "internal", *argv)
+        await self._run_long("drbdmeta", "--force", self._minor, "v08", await self._disk(), "internal", *argv)
 
     async def _disk(self) -> str:
         return await self._context.mounts.find(self._settings.device)
 
     @override
-    async def read_note(self) -> Note:
+    async def read_state(self) -> LocalState:
         try:
-            text = b"" if (self._marks / FAILED).exists() and self._is_own() else await in_thread(self._note.read_bytes)
-            return decode(text, _Noted, str(self._note)).note
+            text = (
+                b""
+                if (self._markers / FAILED).exists() and self._is_own()
+                else await in_thread(self._state_file.read_bytes)
+            )
+            return decode(text, _StoredState, str(self._state_file)).note
         except FileNotFoundError:
             return "new"
         except CorruptData:
             return "failed"
 
     @override
-    async def write_note(self, note: Note) -> None:
+    async def write_state(self, state: LocalState) -> None:
         def write() -> None:
-            create_directory(self._note.parent)
-            directory = os.open(self._note.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+            create_directory(self._state_file.parent)
+            directory = os.open(self._state_file.parent, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
             try:
-                write_file(directory, self._note.name, b"" if isinstance(note, str) else encode(_Noted(note=note)))
+                write_file(
+                    directory,
+                    self._state_file.name,
+                    b"" if isinstance(state, str) else encode(_StoredState(note=state)),
+                )
             finally:
                 os.close(directory)
 
-        if note == "failed" and self._is_own():  # the system disk may have failed, too
-            (self._marks / FAILED).touch()
-        if (note == "new" or isinstance(note, int)) and self._is_own():
-            (self._marks / FAILED).unlink(missing_ok=True)
-        if note == "new":
-            await in_thread(self._note.unlink, missing_ok=True)
+        if state == "failed" and self._is_own():  # the system disk may have failed, too
+            (self._markers / FAILED).touch()
+        if (state == "new" or isinstance(state, int)) and self._is_own():
+            (self._markers / FAILED).unlink(missing_ok=True)
+        if state == "new":
+            await in_thread(self._state_file.unlink, missing_ok=True)
         else:
             await in_thread(write)
 
@@ -154,7 +162,7 @@ class KernelDevice(Device):
         if fault := version_fault(drbd.STATES.read_text()):
             raise CannotComeOnlineHere(fault)
         if drbd.read_status(settings.minor) is not None:
-            raise CannotComeOnlineHere(f"{device_of(settings.minor)} {OTHER_USER}")
+            raise CannotComeOnlineHere(f"{device_of(settings.minor)} {IN_USE_MESSAGE}")
         await self._context.mounts.hold_replicated_disk(settings.minor)
         self._used, name = settings, drbd.resource_name(settings.minor)
         try:
@@ -163,11 +171,11 @@ class KernelDevice(Device):
             await run(drbd.SETUP, "new-resource", name, "--on-no-data-accessible=suspend-io")
             await run(drbd.SETUP, "new-minor", name, self._minor, "0")
             rates = (f"--c-max-rate={settings.copy_rate_mib}M", f"--c-min-rate={settings.copy_rate_mib * 100}K")
-            await self._long(drbd.SETUP, "attach", self._minor, disk, disk, "internal", *DISK, *rates)
+            await self._run_long(drbd.SETUP, "attach", self._minor, disk, disk, "internal", *DISK_OPTIONS, *rates)
         except Exception:
             await self.down()
             raise
-        (self._marks / drbd.ENDED).unlink()
+        (self._markers / drbd.ENDED).unlink()
         warn = partial(self._context.log, level="warning")
         await self._context.mounts.watch_disk(disk, settings.disk_timeout_ms, warn)
 
@@ -176,18 +184,21 @@ class KernelDevice(Device):
 
         The handler is symlinked, because the kernel accepts only a short path and /run is mounted noexec.
         """
-        self._marks.mkdir(0o700, parents=True, exist_ok=True)
-        (self._marks / drbd.ENDED).touch()
+        self._markers.mkdir(0o700, parents=True, exist_ok=True)
+        (self._markers / drbd.ENDED).touch()
         if not self._is_own():  # a deleted resource had this minor number
-            (self._marks / FAILED).unlink(missing_ok=True)
-        self.allow_alone(False)
+            (self._markers / FAILED).unlink(missing_ok=True)
+        self.allow_standalone(False)
         handler = drbd.MARKERS / "handler"
-        for link, target in ((self._marks / NOTE, self._note), (handler, Path(__file__).with_name("handler"))):
-            draft = self._marks / "link"
+        for link, target in (
+            (self._markers / STATE_LINK, self._state_file),
+            (handler, Path(__file__).with_name("handler")),
+        ):
+            draft = self._markers / "link"
             draft.unlink(missing_ok=True)
             draft.symlink_to(target)
             draft.replace(link)
-        HANDLER_SETTING.write_text(str(handler))
+        USERMODE_HELPER.write_text(str(handler))
 
     async def _remove_leftover(self) -> None:
         """Remove any leftover of this resource's device, such as one that was forced down while in use."""
@@ -202,23 +213,23 @@ class KernelDevice(Device):
 
     def _is_own(self) -> bool:
         with contextlib.suppress(OSError):
-            return (self._marks / NOTE).readlink() == self._note
+            return (self._markers / STATE_LINK).readlink() == self._state_file
         return False
 
     @override
     async def down(self) -> None:
         if self._is_own():
             await self._context.mounts.end_replicated_disk(self._settings.minor)
-            if drbd.read_status(self._settings.minor) is None and not (self._marks / FAILED).exists():
-                shutil.rmtree(self._marks, ignore_errors=True)  # other DRBD users may take this minor now
+            if drbd.read_status(self._settings.minor) is None and not (self._markers / FAILED).exists():
+                shutil.rmtree(self._markers, ignore_errors=True)  # other DRBD users may take this minor now
         self._used = None
 
     @override
-    async def connect(self, own: str, peer: str, port: int, secret: str, *, gives_up_changes: bool = False) -> None:
+    async def connect(self, own: str, peer: str, port: int, secret: str, *, discard_my_data: bool = False) -> None:
         addresses = [f"ipv6:[{one}]:{port}" if ":" in one else f"ipv4:{one}:{port}" for one in (own, peer)]
-        (self._marks / drbd.ADDRESSES).write_text(" ".join(addresses))
+        (self._markers / drbd.ADDRESSES).write_text(" ".join(addresses))
         name, self._endpoints = drbd.resource_name(self._settings.minor), (own, peer, port)
-        await _in_kernel(partial(connection.connect, name, self._endpoints, secret, gives_up_changes=gives_up_changes))
+        await _in_kernel(partial(connection.connect, name, self._endpoints, secret, discard_my_data=discard_my_data))
 
     @override
     async def replace_secret(self) -> None:
@@ -234,11 +245,11 @@ class KernelDevice(Device):
                 raise
 
     @override
-    def allow_alone(self, is_allowed: bool) -> None:
+    def allow_standalone(self, is_allowed: bool) -> None:
         if is_allowed:
-            (self._marks / drbd.ALONE).touch()
+            (self._markers / drbd.ALONE).touch()
         else:
-            (self._marks / drbd.ALONE).unlink(missing_ok=True)
+            (self._markers / drbd.ALONE).unlink(missing_ok=True)
 
     @override
     async def promote(self, *, is_first: bool = False) -> None:
@@ -255,17 +266,19 @@ class KernelDevice(Device):
     @override
     async def format(self, file_system: str) -> None:
         # The force option overwrites what an interrupted attempt has left.
-        await self._long(f"mkfs.{file_system}", "-q", "-f" if file_system == "xfs" else "-F", device_of(self._minor))
+        await self._run_long(
+            f"mkfs.{file_system}", "-q", "-f" if file_system == "xfs" else "-F", device_of(self._minor)
+        )
 
     @override
-    async def pause(self, seconds: float) -> None:
+    async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
 
-    async def _long(self, *argv: str) -> None:
+    async def _run_long(self, *argv: str) -> None:
         await wait_with_progress(self._context, f"waiting for {argv[0]}", run(*argv, timeout_s=LONG_TIMEOUT_S))
 
 
-OTHER_USER: Final = "is in use; set another minor. To take over an existing device, stop it first"
+IN_USE_MESSAGE: Final = "is in use; set another minor. To take over an existing device, stop it first"
 
 
 def version_fault(text: str) -> str:
@@ -279,7 +292,7 @@ def version_fault(text: str) -> str:
     )
 
 
-async def read_content(disk: str) -> Content:
+async def read_content(disk: str) -> DiskContent:
     """Return what is on a disk that is not in use. Raises ResourceProblem."""
     content = await _on_disk(lambda path: _read_end(path, os.O_EXCL), disk)
     found = (await run("wipefs", "--noheadings", "--output", "TYPE", disk)).split()
@@ -311,7 +324,7 @@ async def _on_disk(work: Callable[[str], T], disk: str) -> T:
         raise ResourceFailed(f"{disk} cannot be read: {problem.strerror}") from problem
 
 
-def _read_end(disk: str, flags: int = 0) -> Content:
+def _read_end(disk: str, flags: int = 0) -> DiskContent:
     """Read the size and metadata with O_DIRECT. DRBD bypasses the page cache, which can therefore be stale."""
     opened = os.open(disk, os.O_RDONLY | os.O_DIRECT | os.O_CLOEXEC | flags)
     try:
@@ -319,7 +332,7 @@ def _read_end(disk: str, flags: int = 0) -> Content:
         size = os.lseek(opened, 0, os.SEEK_END)
         with mmap.mmap(-1, BLOCK_BYTES) as block:
             os.preadv(opened, [block], max(size // BLOCK_BYTES - 1, 0) * BLOCK_BYTES)
-            return Content(size_bytes=size, metadata=metadata_in(block[:]))
+            return DiskContent(size_bytes=size, metadata=parse_metadata(block[:]))
     finally:
         os.close(opened)
 
@@ -331,8 +344,8 @@ async def run(*argv: str, timeout_s: float = PROGRAM_TIMEOUT_S) -> str:
         result = await ChildProgram(argv, timeout_s=timeout_s, environment=path, must_die=True).run()
     except FileNotFoundError:
         package = {"mkfs.xfs": "xfsprogs", "mkfs.ext4": "e2fsprogs", "modprobe": "kmod"}.get(program, "drbd-utils")
-        raise CannotComeOnlineHere(f"the program {program} is missing: {install_step(package)}") from None
+        raise CannotComeOnlineHere(f"the program {program} is missing: {install_hint(package)}") from None
     if result.status != 0:
-        said = " ".join(result.errors.decode(errors="replace").split()) or result.summary
-        raise ResourceFailed(f"{program} {argv[1]} has failed: {said}")
+        message = " ".join(result.errors.decode(errors="replace").split()) or result.summary
+        raise ResourceFailed(f"{program} {argv[1]} has failed: {message}")
     return result.output.decode(errors="replace")

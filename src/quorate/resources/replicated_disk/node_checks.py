@@ -9,15 +9,15 @@ from quorate.files import drbd
 from quorate.model.amounts import format_size
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.replicated_disks import device_of
-from quorate.resources.packages import install_step
-from quorate.resources.replicated_disk.content import Content, foreign_data
-from quorate.resources.replicated_disk.kernel_device import OTHER_USER, read_content, run, version_fault
+from quorate.resources.packages import install_hint
+from quorate.resources.replicated_disk.content import DiskContent, foreign_data_problem
+from quorate.resources.replicated_disk.kernel_device import IN_USE_MESSAGE, read_content, run, version_fault
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.sdk.facilities import FacilityError
 from quorate.sdk.resource_type import Context, ResourceProblem
 
 OTHER_MANAGERS: Final = ("drbd.service", "drbd-reactor.service")
-SMALLEST_BYTES: Final = 4 << 20
+MIN_DISK_BYTES: Final = 4 << 20
 
 
 async def check_node(context: Context, settings: Settings) -> tuple[NodeCheck, ...]:
@@ -25,7 +25,9 @@ async def check_node(context: Context, settings: Settings) -> tuple[NodeCheck, .
     is_taken = drbd.read_status(settings.minor) is not None
     checks = [
         _check("drbd_usable", "type", "DRBD 8.4 can be used", await _drbd_fault(settings)),
-        _check("minor_free", "minor", f"{device_of(settings.minor)} is free", f"it {OTHER_USER}" if is_taken else ""),
+        _check(
+            "minor_free", "minor", f"{device_of(settings.minor)} is free", f"it {IN_USE_MESSAGE}" if is_taken else ""
+        ),
     ]
     try:
         content = await read_content(await context.mounts.find(settings.device))
@@ -34,15 +36,15 @@ async def check_node(context: Context, settings: Settings) -> tuple[NodeCheck, .
     return (*checks, *content_checks(content, settings, context.node))
 
 
-def content_checks(content: Content, settings: Settings, node: str) -> tuple[NodeCheck, ...]:
+def content_checks(content: DiskContent, settings: Settings, node: str) -> tuple[NodeCheck, ...]:
     """Return the checks of the backing disk's size and contents."""
     words = f"the disk {settings.device} can be used"
-    if content.size_bytes < SMALLEST_BYTES:
-        return (_check("disk_usable", "device", words, f"it is smaller than {format_size(SMALLEST_BYTES)}"),)
+    if content.size_bytes < MIN_DISK_BYTES:
+        return (_check("disk_usable", "device", words, f"it is smaller than {format_size(MIN_DISK_BYTES)}"),)
     if settings.takes_over_from(node):
         return (_check("disk_usable", "device", words, take_over_fault(content)),)
     if settings.take_over_from:
-        return (_check("disk_usable", "device", words, "" if content.metadata else foreign_data(content)),)
+        return (_check("disk_usable", "device", words, "" if content.metadata else foreign_data_problem(content)),)
     size = NodeCheck(
         code="disk_size",
         property="device",
@@ -50,14 +52,14 @@ def content_checks(content: Content, settings: Settings, node: str) -> tuple[Nod
         passed=True,
         if_different="both must have the same size; create a partition or a logical volume on the larger one",
     )
-    return _check("disk_usable", "device", words, foreign_data(content)), size
+    return _check("disk_usable", "device", words, foreign_data_problem(content)), size
 
 
-def take_over_fault(content: Content) -> str:
+def take_over_fault(content: DiskContent) -> str:
     """Return why the data on a disk cannot be taken over, or "" if they can."""
     if content.metadata is None:
         return "take_over_from names this node, but the disk has no internal metadata of DRBD 8.4"
-    if not content.metadata.is_whole:
+    if not content.metadata.is_up_to_date:
         return "DRBD calls its data inconsistent or outdated; set take_over_from to the other node"
     return ""
 
@@ -65,7 +67,7 @@ def take_over_fault(content: Content) -> str:
 async def _drbd_fault(settings: Settings) -> str:
     programs = {"drbdsetup": "drbd-utils", **({"mkfs.xfs": "xfsprogs"} if settings.file_system == "xfs" else {})}
     if missing := _missing_packages(programs):
-        return install_step(*missing)
+        return install_hint(*missing)
     if unit := _enabled_manager():
         return f"{unit} would start devices beside the cluster; run: systemctl disable {unit}"
     try:

@@ -13,27 +13,27 @@ from quorate.resources.replicated_disk.content import Metadata
 from quorate.resources.replicated_disk.device import Device
 from quorate.resources.replicated_disk.kernel_device import KernelDevice
 from quorate.resources.replicated_disk.manifest import Settings
-from quorate.resources.replicated_disk.pair import Invitation, Pair, Position
+from quorate.resources.replicated_disk.pair import ConnectionOffer, PairState, Position
 from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType
 from quorate.sdk.resource_type import ResourceFailed
 
-PAIR: Final = "pair"
-"""The name of the stored value that holds the `Pair`."""
+PAIR_KEY: Final = "pair"
+"""The name of the stored value that holds the `PairState`."""
 
 
 class DiskReplica(ReplicatedType):
     """The replica of one disk on this node."""
 
-    _leads: Position | None = None
+    _primary_position: Position | None = None
     """The position of this replica while it is primary."""
-    _is_alone = False
+    _is_standalone = False
     """True while the primary may acknowledge writes without its peer."""
-    _offer: Invitation | None = None
+    _offer: ConnectionOffer | None = None
     """The offer with which the device is connecting, until the primary has replaced its secret."""
     _connected_to = ""
     """The address of the node to which the device last started to connect."""
-    _pair: Pair | None = None
+    _pair: PairState | None = None
     """The stored value as it was last read or written."""
     _identity = 0
     """The identity of the data on the disk, as it was last read or written."""
@@ -52,32 +52,34 @@ class DiskReplica(ReplicatedType):
     async def position(self) -> ReplicaPosition | None:
         """Return the position, or None if the disk has no up-to-date data."""
         found = await self._own_position()
-        self._must_start_alone = found is not None and self._leads is None and self._to_equal(found) is None
+        self._must_start_alone = (
+            found is not None and self._primary_position is None and self._in_sync_offer(found) is None
+        )
         return ReplicaPosition(f"{self._identity:x}", found) if found is not None else None
 
     async def _own_position(self) -> Position | None:
-        if self._leads is not None:
+        if self._primary_position is not None:
             await self._status_of_primary()
-            return self._leads
+            return self._primary_position
         status = self.device.status()
         if status is not None and not status.has_disk:
             await self.terminate()
-        noted = await self.device.read_note()
-        self._problem = "its disk has failed; repair or replace it" if noted == "failed" else ""
-        if not isinstance(noted, tuple):
+        recorded = await self.device.read_state()
+        self._problem = "its disk has failed; repair or replace it" if recorded == "failed" else ""
+        if not isinstance(recorded, tuple):
             return None
         if status is not None and status.is_in_sync:
-            found: Metadata | None = Metadata(identity=self._identity, is_whole=True)
+            found: Metadata | None = Metadata(identity=self._identity, is_up_to_date=True)
             if self._pair is None or self._pair.invitation is not None or self._pair.standby != self._address:
                 self._pair = await self._read_pair()
         else:
             found, self._pair = await self.device.metadata(), await self._read_pair()
-        if found is None or not found.is_whole:
+        if found is None or not found.is_up_to_date:
             return None
         self._identity = found.identity
         if self._pair.identity != found.identity:
-            self._pair = Pair(identity=found.identity)
-        return self._pair.position_of(self._address, noted, has_parted=bool(found.ancestry.base))
+            self._pair = PairState(identity=found.identity)
+        return self._pair.position_of(self._address, recorded, has_diverged=bool(found.ancestry.base))
 
     @override
     def must_start_alone(self) -> bool:
@@ -87,16 +89,16 @@ class DiskReplica(ReplicatedType):
     @override
     def problem(self) -> str:
         """Return a message if the disk has failed or hangs, or ""."""
-        return self._problem or self.device.hang()
+        return self._problem or self.device.disk_hang()
 
     async def _status_of_primary(self) -> Status:
         """Return the status of the device. If it is broken, fail without reporting anything about the standby.
 
         Otherwise the cluster would record that only this replica is in sync, and the standby could not take over.
         """
-        status, hang = self.device.status(), self.device.hang()
-        if hang and status is not None and status.is_in_sync and not self._is_alone:  # the standby has every write
-            await self.device.write_note("failed")  # first, because DRBD calls no handler for this
+        status, hang = self.device.status(), self.device.disk_hang()
+        if hang and status is not None and status.is_in_sync and not self._is_standalone:  # the standby has every write
+            await self.device.write_state("failed")  # first, because DRBD calls no handler for this
             await self.device.detach()
             status = self.device.status()
         if status is not None and status.is_primary and status.has_disk:
@@ -104,28 +106,28 @@ class DiskReplica(ReplicatedType):
         reason = "the device is not primary any more"
         if status is not None and not status.has_disk:
             reason = hang or f"the disk {self.read_settings(Settings).device} has failed; see dmesg"
-            await self._note_failed_disk(status)
+            await self._record_disk_failure(status)
         self.context.report_failure("general", reason)
         raise ResourceFailed(reason)
 
-    async def _note_failed_disk(self, status: Status) -> None:
+    async def _record_disk_failure(self, status: Status) -> None:
         """Invalidate the position, unless this is the only up-to-date disk, which cannot have missed a write."""
-        if not self._is_alone or status.peer_disk == "UpToDate":
-            await self.device.write_note("failed")
+        if not self._is_standalone or status.peer_disk == "UpToDate":
+            await self.device.write_state("failed")
 
     @override
     async def terminate(self) -> None:
         """Force the device down immediately. Programs that still use it are killed."""
         status = self.device.status()
         if status is not None and not status.has_disk:
-            await self._note_failed_disk(status)
-        self._leads = self._offer = None
+            await self._record_disk_failure(status)
+        self._primary_position = self._offer = None
         await self.device.down()
-        self._is_alone = False  # only now: until the device is down, a second call must know it is the only copy
+        self._is_standalone = False  # only now: until the device is down, a second call must know it is the only copy
 
     # ---------------------------------------------------------------- the connection
 
-    async def _connect(self, invitation: Invitation, *, gives_up_changes: bool = False) -> None:
+    async def _connect(self, invitation: ConnectionOffer, *, discard_my_data: bool = False) -> None:
         """Start connecting with this offer, unless the device is already doing so."""
         if self.device.status() is None:
             await self.device.up()
@@ -136,36 +138,36 @@ class DiskReplica(ReplicatedType):
         peer = invitation.source if invitation.target == self._address else invitation.target
         self._offer, self._connected_to = invitation, peer
         await self.device.connect(
-            self._address, peer, invitation.port, invitation.secret, gives_up_changes=gives_up_changes
+            self._address, peer, invitation.port, invitation.secret, discard_my_data=discard_my_data
         )
 
-    async def _use_up_secret(self) -> None:
+    async def _invalidate_secret(self) -> None:
         await self.device.replace_secret()
         self._offer = None
 
-    def _allow_alone(self, is_allowed: bool) -> None:
-        self.device.allow_alone(is_allowed)
-        self._is_alone = is_allowed
+    def _allow_standalone(self, is_allowed: bool) -> None:
+        self.device.allow_standalone(is_allowed)
+        self._is_standalone = is_allowed
 
-    def _new_invitation(self, peer: Replica) -> Invitation:
+    def _new_offer(self, peer: Replica) -> ConnectionOffer:
         port = port_of(self.context.properties)
-        return Invitation(source=self._address, target=peer.address, port=port, secret=secrets.token_hex(16))
+        return ConnectionOffer(source=self._address, target=peer.address, port=port, secret=secrets.token_hex(16))
 
-    def _to_equal(self, position: Position) -> Invitation | None:
+    def _in_sync_offer(self, position: Position) -> ConnectionOffer | None:
         if self._pair is None or self._peer is None:
             return None
-        return self._pair.invitation_of_equals({self._address, self._peer.address}, position)
+        return self._pair.offer_without_resync({self._address, self._peer.address}, position)
 
-    async def _read_pair(self) -> Pair:
-        stored = await self.context.stored_values.read(PAIR)
+    async def _read_pair(self) -> PairState:
+        stored = await self.context.stored_values.read(PAIR_KEY)
         try:
-            return decode(stored, Pair, PAIR) if stored is not None else Pair()
+            return decode(stored, PairState, PAIR_KEY) if stored is not None else PairState()
         except CorruptData as problem:
             raise ResourceFailed(str(problem)) from problem
 
-    async def _write_pair(self, pair: Pair) -> None:
+    async def _write_pair(self, pair: PairState) -> None:
         if pair != self._pair:
-            await self.context.stored_values.write(PAIR, encode(pair))
+            await self.context.stored_values.write(PAIR_KEY, encode(pair))
             self._pair = pair
 
     @property

@@ -19,18 +19,18 @@ from quorate.model.base import replace
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.replicated_disk import node_checks
-from quorate.resources.replicated_disk.content import JUST_CREATED, foreign_data
+from quorate.resources.replicated_disk.content import JUST_CREATED, foreign_data_problem
 from quorate.resources.replicated_disk.manifest import MANIFEST, Settings
-from quorate.resources.replicated_disk.pair import BEGINNING, FOLLOWS, LEADS, Pair, Position
+from quorate.resources.replicated_disk.pair import FOLLOWS, INITIAL_POSITION, LEADS, PairState, Position
 from quorate.resources.replicated_disk.standby import DiskStandby
 from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import MembersDoNotFollow, Replica, ReplicaPosition
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed
 
-QUICK_LOOK_S: Final = 0.02
-EQUALS_CONNECT_S: Final = 5.0
+POLL_INTERVAL_S: Final = 0.02
+PEER_CONNECT_TIMEOUT_S: Final = 5.0
 """How long a new primary waits for an in-sync standby to connect."""
-RELEASE_TRIES: Final = 20
+DEMOTE_ATTEMPTS: Final = 20
 """The number of demotion attempts. After each change of a device, udev opens it briefly."""
 
 
@@ -50,7 +50,7 @@ class ReplicatedDisk(DiskStandby):
     async def has_data(self) -> bool:
         """Return True if this node has created the data, or if `take_over_from` names it."""
         is_named = self.read_settings(Settings).takes_over_from(self.context.node)
-        return is_named or isinstance(await self.device.read_note(), tuple)
+        return is_named or isinstance(await self.device.read_state(), tuple)
 
     @override
     async def create(self) -> None:
@@ -68,25 +68,27 @@ class ReplicatedDisk(DiskStandby):
                 raise CannotComeOnlineHere(f"{settings.device} cannot be taken over: {fault}")
             await device.prepare(identity, keeps_data=True)
         else:
-            found, noted = content.metadata, await device.read_note()
+            found, recorded = content.metadata, await device.read_state()
             is_begun = (
-                found and isinstance(noted, int) and (found.identity == noted or found.ancestry.current == JUST_CREATED)
+                found
+                and isinstance(recorded, int)
+                and (found.identity == recorded or found.ancestry.current == JUST_CREATED)
             )
-            if (fault := foreign_data(content)) and not is_begun:
+            if (fault := foreign_data_problem(content)) and not is_begun:
                 raise CannotComeOnlineHere(f"{settings.device} cannot be used, because {fault}")
-            identity = noted if isinstance(noted, int) else identity
-            await device.write_note(identity)
+            identity = recorded if isinstance(recorded, int) else identity
+            await device.write_state(identity)
             await device.prepare(identity, keeps_data=False)
             try:
                 await device.up()
-                device.allow_alone(True)
+                device.allow_standalone(True)
                 await device.promote(is_first=True)
                 if settings.file_system != "none":
                     await device.format(settings.file_system)
                 await self._demote()
             finally:
                 await device.down()
-        await device.write_note(BEGINNING)
+        await device.write_state(INITIAL_POSITION)
 
     # ---------------------------------------------------------------- the primary
 
@@ -96,84 +98,84 @@ class ReplicatedDisk(DiskStandby):
         promotion, device = self.promotion, self.device
         if promotion is None:
             raise CannotComeOnlineAnywhere("the cluster has not chosen this replica as primary")
-        await (self.terminate() if device.is_outdated() else self.seal())
+        await (self.terminate() if device.is_misconfigured() else self.seal())
         self._primary, position = None, await self._own_position()
         if position is None or position < promotion.reached:
             raise CannotComeOnlineHere(f"{self.read_settings(Settings).device} does not have the newest data any more")
         if promotion.copies:
-            await self._meet_equal(position)
+            await self._connect_in_sync(position)
         elif device.status() is None:
             await device.up()
         raised = (promotion.generation, position[1] + 1, LEADS)
-        await device.write_note(raised)
+        await device.write_state(raised)
         if promotion.copies:  # the standby must be able to take over from this start's first write on
             await self._write_pair(
-                Pair(identity=self._identity, standby=self._connected_to, position=(*raised[:2], FOLLOWS))
+                PairState(identity=self._identity, standby=self._connected_to, position=(*raised[:2], FOLLOWS))
             )
-        self._allow_alone(not promotion.copies)
+        self._allow_standalone(not promotion.copies)
         await device.promote()
-        self._leads = raised
+        self._primary_position = raised
 
-    async def _meet_equal(self, position: Position) -> None:
-        if (invitation := self._to_equal(position)) is None:
+    async def _connect_in_sync(self, position: Position) -> None:
+        if (invitation := self._in_sync_offer(position)) is None:
             raise MembersDoNotFollow("the standby needs a resync first")
-        for _ in range(round(EQUALS_CONNECT_S / QUICK_LOOK_S)):
+        for _ in range(round(PEER_CONNECT_TIMEOUT_S / POLL_INTERVAL_S)):
             await self._connect(invitation)
             if (status := self.device.status()) is not None and status.is_in_sync:
-                await self._use_up_secret()
+                await self._invalidate_secret()
                 return
-            await self.device.pause(QUICK_LOOK_S)
+            await self.device.sleep(POLL_INTERVAL_S)
         await self.seal()
-        raise MembersDoNotFollow(f"the standby has not connected within {EQUALS_CONNECT_S:g} s")
+        raise MembersDoNotFollow(f"the standby has not connected within {PEER_CONNECT_TIMEOUT_S:g} s")
 
     @override
     async def acknowledge_by(self, members: tuple[str, ...], copies: int) -> ReplicaPosition:  # noqa: ARG002
         """Set whether writes may continue if the standby is lost. While it is connected, DRBD always waits for it."""
         status = await self._status_of_primary()
-        assert self._leads is not None
-        self._allow_alone(not copies)
+        assert self._primary_position is not None
+        self._allow_standalone(not copies)
         if not copies and status.is_frozen and not status.is_connected:
-            await self._go_on_alone()
-        return ReplicaPosition(f"{self._identity:x}", self._leads)
+            await self._resume_standalone()
+        return ReplicaPosition(f"{self._identity:x}", self._primary_position)
 
     @override
     async def followers(self) -> Mapping[str, tuple[int, ...]]:
         """Return the standby if it is in sync. A primary that runs alone offers it a resync."""
         status, peer = await self._status_of_primary(), self._peer
         if status.is_connected and self._offer is not None:
-            await self._use_up_secret()
+            await self._invalidate_secret()
             status = await self._status_of_primary()
         if status.is_connected and self._offer is None:
             catches_up = status.connection != "Connected"
             if peer is not None and peer.address == self._connected_to and (status.is_in_sync or catches_up):
-                return await self._note_standby(peer, is_in_sync=status.is_in_sync)
+                return await self._record_standby(peer, is_in_sync=status.is_in_sync)
             await self.device.disconnect()  # its disk has failed, or it is no longer a possible owner
-        if self._is_alone:
-            await self._invite(peer)
+        if self._is_standalone:
+            await self._offer_resync(peer)
         return {}
 
-    async def _note_standby(self, peer: Replica, *, is_in_sync: bool) -> Mapping[str, tuple[int, ...]]:
+    async def _record_standby(self, peer: Replica, *, is_in_sync: bool) -> Mapping[str, tuple[int, ...]]:
         """Withdraw the offer. Once the standby is in sync, record its position, and only then report it."""
-        assert self._leads is not None
+        assert self._primary_position is not None
         if not is_in_sync:
-            await self._write_pair(replace(self._pair or Pair(), invitation=None))
+            await self._write_pair(replace(self._pair or PairState(), invitation=None))
             return {}
         await self._write_pair(
-            Pair(identity=self._identity, standby=peer.address, position=(*self._leads[:2], FOLLOWS))
+            PairState(identity=self._identity, standby=peer.address, position=(*self._primary_position[:2], FOLLOWS))
         )
-        return {peer.node: self._leads}
+        return {peer.node: self._primary_position}
 
-    async def _invite(self, peer: Replica | None) -> None:
+    async def _offer_resync(self, peer: Replica | None) -> None:
         invitation, status = self._offer, self.device.status()
         if invitation is None or peer is None or invitation.target != peer.address or (status and status.is_frozen):
-            await self._go_on_alone()  # only now has DRBD generated the new current UUID
+            await self._resume_standalone()  # only now has DRBD generated the new current UUID
             if peer is None or (found := await self.device.metadata()) is None:
                 return
-            invitation = replace(self._new_invitation(peer), ancestry=found.ancestry, size_bytes=found.size_bytes)
+            invitation = replace(self._new_offer(peer), ancestry=found.ancestry, size_bytes=found.size_bytes)
         await self._connect(invitation)
-        await self._write_pair(replace(self._pair or Pair(), invitation=invitation))
+        await self._write_pair(replace(self._pair or PairState(), invitation=invitation))
 
-    async def _go_on_alone(self) -> None:
+    async def _resume_standalone(self) -> None:
         # If I/O resumes while a peer connects, DRBD can hang, or can mistake two different disks for identical.
         self._offer = None
         await self.device.disconnect()
@@ -188,22 +190,27 @@ class ReplicatedDisk(DiskStandby):
     @override
     async def offline(self) -> None:
         """Take the device down. If the standby is in sync, give it this replica's position."""
-        if self._leads is not None:
+        if self._primary_position is not None:
             await self._demote()
             status, peer = self.device.status(), self._peer
             if status is not None and status.is_in_sync and peer is not None and peer.address == self._connected_to:
-                invitation = self._new_invitation(peer)
+                invitation = self._new_offer(peer)
                 await self._write_pair(
-                    Pair(identity=self._identity, standby=peer.address, position=self._leads, invitation=invitation)
+                    PairState(
+                        identity=self._identity,
+                        standby=peer.address,
+                        position=self._primary_position,
+                        invitation=invitation,
+                    )
                 )
             elif self._pair is not None:  # a standby that sees an offer discards its older data
                 await self._write_pair(replace(self._pair, invitation=None))
         await self.terminate()
 
     async def _demote(self) -> None:
-        for _ in range(RELEASE_TRIES):
+        for _ in range(DEMOTE_ATTEMPTS):
             with contextlib.suppress(ResourceFailed):
                 await self.device.demote()
                 return
-            await self.device.pause(0.1)
+            await self.device.sleep(0.1)
         await self.device.demote()

@@ -9,7 +9,7 @@ from quorate.model.resources.replication import ReplicaDetails
 from quorate.resources.long_steps import report_waiting
 from quorate.resources.replicated_disk.content import Metadata, choose_resync
 from quorate.resources.replicated_disk.manifest import Settings
-from quorate.resources.replicated_disk.pair import BEGINNING, Invitation
+from quorate.resources.replicated_disk.pair import INITIAL_POSITION, ConnectionOffer
 from quorate.resources.replicated_disk.replica import DiskReplica
 from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Replica
@@ -50,16 +50,16 @@ class DiskStandby(DiskReplica):
 
     async def _follow(self) -> bool:
         """Connect if no resync is needed. Return False if one is."""
-        if self.device.is_outdated():
+        if self.device.is_misconfigured():
             await self.terminate()
         position, status = await self._own_position(), self.device.status()
         if position is None or self._primary is None or (status is not None and status.is_connected):
             return position is not None
-        if (invitation := self._to_equal(position)) is not None:
+        if (invitation := self._in_sync_offer(position)) is not None:
             await self._connect(invitation)
             return True
         await self.device.disconnect()
-        return self._invitation_from(self._primary) is None
+        return self._offer_from(self._primary) is None
 
     @override
     async def rebuild(self, primary: Replica) -> None:
@@ -73,9 +73,9 @@ class DiskStandby(DiskReplica):
             raise
         finally:
             self._progress = ""
-        noted = await self.device.read_note()
-        if noted == "new" or isinstance(noted, int):
-            await self.device.write_note(BEGINNING)
+        recorded = await self.device.read_state()
+        if recorded == "new" or isinstance(recorded, int):
+            await self.device.write_state(INITIAL_POSITION)
         self._is_rebuilt, self._pair = True, None
 
     async def _wait_for_resync(self, primary: Replica) -> None:
@@ -93,36 +93,36 @@ class DiskStandby(DiskReplica):
             else:
                 await self._accept(primary)
                 report_waiting(self.context, f"connecting to {primary.node}")
-            await self.device.pause(RESYNC_POLL_INTERVAL_S)
+            await self.device.sleep(RESYNC_POLL_INTERVAL_S)
 
     async def _accept(self, primary: Replica) -> None:
         """Prepare the disk for a partial or full resync, and connect with the newest offer."""
         self._pair, device = await self._read_pair(), self.device
-        if (invitation := self._invitation_from(primary)) is None or invitation.ancestry is None:
+        if (invitation := self._offer_from(primary)) is None or invitation.ancestry is None:
             return
         if invitation != self._offer:
             await device.down()
             settings, content = self.read_settings(Settings), await device.content()
             self._identity = self._pair.identity
             source = Metadata(ancestry=invitation.ancestry, size_bytes=invitation.size_bytes, identity=self._identity)
-            has_failed, takes_over = await device.read_note() == "failed", bool(settings.take_over_from)
+            has_failed, takes_over = await device.read_state() == "failed", bool(settings.take_over_from)
             if (
                 choose_resync(content, settings.device, source, has_failed=has_failed, takes_over=takes_over)
                 == "changes"
             ):
                 await device.prepare(self._identity, keeps_data=True)
             else:
-                await device.write_note("failed")
+                await device.write_state("failed")
                 await device.prepare(self._identity, keeps_data=False)
-                await device.write_note("new")
-        await self._connect(invitation, gives_up_changes=True)
+                await device.write_state("new")
+        await self._connect(invitation, discard_my_data=True)
 
     def _why_not_connected(self, primary: Replica) -> str:
         if self._offer is None:
             return f"the disk is not online on {primary.node}, so there is nothing to resync"
         return f"DRBD does not reach {primary.node}; let both nodes accept TCP port {self._offer.port} from each other"
 
-    def _invitation_from(self, primary: Replica) -> Invitation | None:
+    def _offer_from(self, primary: Replica) -> ConnectionOffer | None:
         """Return the primary's offer of a resync, or None."""
         found = self._pair.invitation if self._pair is not None else None
         is_resync = found is not None and found.ancestry is not None

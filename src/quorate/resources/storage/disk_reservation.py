@@ -8,7 +8,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyKind
 from quorate.sdk.reservations import CannotReserve, ReservedByOthers
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Context, MissingForNow
 
-Choice = Literal["if_available", "required", "off"]
+ReservationMode = Literal["if_available", "required", "off"]
 
 RESERVATION: Final = PropertyDefinition(
     name="reservation",
@@ -20,15 +20,15 @@ RESERVATION: Final = PropertyDefinition(
 )
 
 
-async def reserve(context: Context, disk: str, choice: Choice) -> None:
+async def reserve(context: Context, disk: str, mode: ReservationMode) -> None:
     """Reserve a disk according to the property `reservation`. Raise ResourceProblem if the disk must not be used."""
-    if choice == "off":
+    if mode == "off":
         return
     try:
         await context.reservations.reserve(disk)
     except ReservedByOthers as problem:
         raise CannotComeOnlineAnywhere(str(problem)) from problem
     except CannotReserve as problem:
-        if choice == "required":
+        if mode == "required":
             raise MissingForNow(str(problem)) from problem  # a disk can reject commands while its path recovers
         context.log(f"the disk is used without a reservation: {problem}")

@@ -26,7 +26,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.resources.replicated_disks import is_replicated_device
 from quorate.model.resources.resource_type import Manifest, ResourceClass
 from quorate.resources.shared_properties import DISK_TIMEOUT, ms_property
-from quorate.resources.storage.disk_reservation import RESERVATION, Choice, reserve
+from quorate.resources.storage.disk_reservation import RESERVATION, ReservationMode, reserve
 from quorate.runtime.overriding import override
 from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountedElsewhere, MountFailed
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, MissingForNow, ResourceFailed, ResourceType
@@ -102,7 +102,7 @@ class Settings(msgspec.Struct, frozen=True):
     file_system: str
     options: str
     grace_ms: int
-    reservation: Choice
+    reservation: ReservationMode
     disk_timeout_ms: int
 
 

@@ -17,9 +17,9 @@ import msgspec
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, ResourceClass
-from quorate.resources.packages import install_step
-from quorate.resources.single_calls import call_alone
-from quorate.resources.storage.disk_reservation import RESERVATION, Choice, reserve
+from quorate.resources.packages import install_hint
+from quorate.resources.single_calls import run_one_shot
+from quorate.resources.storage.disk_reservation import RESERVATION, ReservationMode, reserve
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.facilities import CallEnd, HoldRefused, Program
@@ -35,7 +35,7 @@ from quorate.sdk.resource_type import (
 CALL_TIMEOUT_MS: Final = 60_000
 PROGRAM_MISSING: Final = 127
 
-QUIET_LAYOUTS: Final = frozenset({"linear", "striped"})
+PASSIVE_LAYOUTS: Final = frozenset({"linear", "striped"})
 """The LV layouts that write only when a program does. Others also write on their own, for example to sync mirrors.
 
 Logical volumes stay active when a lease expires, so only these layouts may be activated."""
@@ -85,7 +85,7 @@ class Settings(msgspec.Struct, frozen=True):
 
     volume_group: str
     former_system_id: str
-    reservation: Choice
+    reservation: ReservationMode
 
 
 class _Group(msgspec.Struct, frozen=True):
@@ -125,9 +125,9 @@ class _Report(msgspec.Struct, frozen=True):
         return [volume.lv_name for volume in self.lv if volume.lv_active == "active"]
 
     @property
-    def quiet(self) -> list[str]:
+    def passive(self) -> list[str]:
         """The names of the logical volumes that this type activates."""
-        return [volume.lv_name for volume in self.lv if volume.lv_layout in QUIET_LAYOUTS]
+        return [volume.lv_name for volume in self.lv if volume.lv_layout in PASSIVE_LAYOUTS]
 
 
 class _FullReport(msgspec.Struct, frozen=True):
@@ -170,9 +170,9 @@ class LvmVolumeGroup(ResourceType):
             await self._change("vgchange", "--addtag", tag, name)
         if report.active:  # another node may have changed the volumes since they were activated here
             await self._change("vgchange", "--activate", "n", name)
-        if report.quiet:
-            await self._change("lvchange", "--activate", "y", *(f"{name}/{volume}" for volume in report.quiet))
-        if others := {volume.lv_name for volume in report.lv} - set(report.quiet):
+        if report.passive:
+            await self._change("lvchange", "--activate", "y", *(f"{name}/{volume}" for volume in report.passive))
+        if others := {volume.lv_name for volume in report.lv} - set(report.passive):
             words = ", ".join(sorted(others))
             self.context.log(f"only linear and striped logical volumes are activated, but not {words}", level="warning")
 
@@ -238,14 +238,14 @@ class LvmVolumeGroup(ResourceType):
         report = await self._read(self._group)
         if report.system_id != self._own_id:
             raise ResourceFailed(f"volume group {self._group} now belongs to {report.system_id or 'no machine'}")
-        if inactive := set(report.quiet) - set(report.active):
+        if inactive := set(report.passive) - set(report.active):
             raise ResourceFailed(f"these logical volumes are not active: {', '.join(sorted(inactive))}")
         return True
 
     async def _read(self, group: str) -> _Report:
         result = await self._call(*REPORT, group)
         if result.exit_code == PROGRAM_MISSING:
-            raise CannotComeOnlineHere(f"the program lvm is missing on this node: {install_step('lvm2')}")
+            raise CannotComeOnlineHere(f"the program lvm is missing on this node: {install_hint('lvm2')}")
         if result.exit_code:
             raise MissingForNow(
                 f"this node cannot read the volume group {group}. To see the reason, run: vgs --foreign {group}"
@@ -266,4 +266,4 @@ class LvmVolumeGroup(ResourceType):
         program = Program(
             arguments=shell_command(LVM if with_errors else QUIET_LVM, *arguments), user="", uses_cluster=False
         )
-        return await call_alone(self.context, program, CALL_TIMEOUT_MS)
+        return await run_one_shot(self.context, program, CALL_TIMEOUT_MS)

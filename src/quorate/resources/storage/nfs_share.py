@@ -95,7 +95,7 @@ class NfsShare(FileShare):
 
     manifest: ClassVar[Manifest] = MANIFEST
     packages: ClassVar[tuple[str, ...]] = ("nfs-ganesha", "nfs-ganesha-vfs")
-    messages = (
+    log_filter = (
         "/DBUS|rados|krb5|realm|hostname|register NFS/d; "
         "s/^.* :(WARN|MAJ|CRIT|FATAL) ://p; s/^.*:(NFS Server Now)/\\1/p"
     )

@@ -100,7 +100,7 @@ class SambaShare(FileShare):
 
     manifest: ClassVar[Manifest] = MANIFEST
     packages: ClassVar[tuple[str, ...]] = ("samba",)
-    messages = "/^Copyright|^smbd version/d; p"
+    log_filter = "/^Copyright|^smbd version/d; p"
     preparation: ClassVar[ShellScript | None] = ADD_USERS
     health_request = struct.pack(">I", len(_NEGOTIATION)) + _NEGOTIATION
 

@@ -25,7 +25,7 @@ from quorate.files.paths import locate_file, write_file
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
-from quorate.resources.packages import install_step
+from quorate.resources.packages import install_hint
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, ServerPorts, bind_error
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
@@ -41,7 +41,7 @@ RUN_DIRECTORY: Final = Path("/run/quorate/shares")
 """The parent of one directory per server, with its configuration and its state for current connections.
 
 Only root can enter it, because a user who can read one of Samba's files can lock it, and so block the server."""
-CONFIGURATION: Final = "server.conf"
+CONFIG_FILE: Final = "server.conf"
 DISK_TIMEOUT_S: Final = 30.0
 START_TIMEOUT_MS: Final = 60_000
 STOP_GRACE_MS: Final = 5_000
@@ -78,14 +78,14 @@ class FileShare(SandboxedService):
 
     packages: ClassVar[tuple[str, ...]]
     """The Debian packages that contain the server."""
-    messages: ClassVar[str]
+    log_filter: ClassVar[str]
     """The sed script that selects the server's messages for the cluster log."""
     health_request: ClassVar[bytes]
     """The health check request, which any client may send."""
     is_dual_stack: ClassVar[bool] = False
     """True if the server has one socket for IPv4 and IPv6."""
     preparation: ClassVar[ShellScript | None] = None
-    """Shell commands that run before the server. `$CONFIGURATION` is the path of its configuration file."""
+    """Shell commands that run before the server. `$CONFIG_FILE` is the path of its configuration file."""
 
     @abstractmethod
     def _configuration(self, state: str) -> str:
@@ -114,7 +114,7 @@ class FileShare(SandboxedService):
         configuration = await self._write_configuration()
         command = self._command(configuration)
         program = Program(
-            arguments=shell_command(SCRIPT, self.preparation or "", self.messages, *command),
+            arguments=shell_command(SCRIPT, self.preparation or "", self.log_filter, *command),
             environment={**await self._environment(), "CONFIGURATION": configuration},
             user="",
             uses_cluster=False,
@@ -126,7 +126,7 @@ class FileShare(SandboxedService):
         except CannotStart as problem:
             raise ResourceFailed(str(problem)) from problem
         if result.exit_code == PROGRAM_MISSING:
-            missing = f"the program {command[0]} is missing on this node: {install_step(*self.packages)}"
+            missing = f"the program {command[0]} is missing on this node: {install_hint(*self.packages)}"
             raise CannotComeOnlineHere(missing)
         if result.exit_code != 0:
             raise ResourceFailed(f"the server was not started: {result.text}")
@@ -254,14 +254,14 @@ class FileShare(SandboxedService):
                 "below it"
             )
         state = top / STATE_DIRECTORY / self.context.resource_id
-        with locate_file(str(state / CONFIGURATION), follow=False, create_parents=True) as location:
+        with locate_file(str(state / CONFIG_FILE), follow=False, create_parents=True) as location:
             if not location.guarded:
                 raise CannotComeOnlineHere(f"other users can change the files in {top}; run: chmod go-w {top}")
         RUN_DIRECTORY.parent.mkdir(exist_ok=True)
         RUN_DIRECTORY.mkdir(0o700, exist_ok=True)
-        with locate_file(str(self._run_directory / CONFIGURATION), create_parents=True) as location:
+        with locate_file(str(self._run_directory / CONFIG_FILE), create_parents=True) as location:
             write_file(location.directory, location.name, self._configuration(str(state)).encode(), durable=False)
-        return str(self._run_directory / CONFIGURATION)
+        return str(self._run_directory / CONFIG_FILE)
 
 
 def _family(host: str) -> socket.AddressFamily:

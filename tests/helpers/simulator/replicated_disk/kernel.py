@@ -13,8 +13,8 @@ from typing import Any
 
 from quorate.files.drbd import Status
 from quorate.model.base import replace
-from quorate.resources.replicated_disk.content import JUST_CREATED, Ancestry, Content, Metadata
-from quorate.resources.replicated_disk.device import Device, Note
+from quorate.resources.replicated_disk.content import JUST_CREATED, DiskContent, GenerationIds, Metadata
+from quorate.resources.replicated_disk.device import Device, LocalState
 from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 from simulator.replicated_disk.broken import Broken
@@ -45,7 +45,7 @@ class Disk:
     hangs: bool = False
 
     @property
-    def ancestry(self) -> Ancestry:
+    def ancestry(self) -> GenerationIds:
         assert self.metadata is not None
         return self.metadata.ancestry
 
@@ -74,7 +74,7 @@ class FakeDevice(Device):
 
     def __init__(self, broken: Broken | None, acknowledged: Callable[[int], None]) -> None:
         self.disk = Disk()
-        self.note: Note = "new"
+        self.note: LocalState = "new"
         self.peer, self.secret = self, ""
         self._broken, self._acknowledged = broken, acknowledged
         self._reset()
@@ -121,7 +121,7 @@ class FakeDevice(Device):
         if self.has_link:  # no handler is asked
             self.connection = self.peer.connection = "Connected"
             self.peer.peer_disk = "Diskless"
-            is_whole = self.peer.disk.metadata is not None and self.peer.disk.metadata.is_whole
+            is_whole = self.peer.disk.metadata is not None and self.peer.disk.metadata.is_up_to_date
             if self.peer.has_disk and is_whole and not (self.is_primary and self._broken is Broken.NOT_OUTLASTING):
                 self.peer.disk.part()
 
@@ -250,7 +250,7 @@ class FakeDevice(Device):
     def status(self) -> Status | None:
         if not self.is_up:
             return None
-        is_whole = self.disk.metadata is not None and self.disk.metadata.is_whole
+        is_whole = self.disk.metadata is not None and self.disk.metadata.is_up_to_date
         return Status(
             connection=self.connection,
             is_primary=self.is_primary,
@@ -261,11 +261,11 @@ class FakeDevice(Device):
         )
 
     @override
-    def is_outdated(self) -> bool:
+    def is_misconfigured(self) -> bool:
         return self.is_up and self.has_new_properties
 
     @override
-    def hang(self) -> str:
+    def disk_hang(self) -> str:
         return "the disk hangs" if self.disk.hangs and self.is_up else ""
 
     @override
@@ -279,11 +279,13 @@ class FakeDevice(Device):
             raise ResourceFailed("the disk cannot be read")
 
     @override
-    async def content(self) -> Content:
+    async def content(self) -> DiskContent:
         await self._use_disk()
         if self.is_up:
             raise CannotComeOnlineHere("another device uses the disk")
-        return Content(size_bytes=self.disk.size_bytes, metadata=self.disk.metadata, signatures=self.disk.signatures)
+        return DiskContent(
+            size_bytes=self.disk.size_bytes, metadata=self.disk.metadata, signatures=self.disk.signatures
+        )
 
     @override
     async def metadata(self) -> Metadata | None:
@@ -300,23 +302,23 @@ class FakeDevice(Device):
         self.disk.change(identity=identity)
 
     @override
-    async def read_note(self) -> Note:
+    async def read_state(self) -> LocalState:
         await Turn()
         return self.note
 
     @override
-    async def write_note(self, note: Note) -> None:
+    async def write_state(self, state: LocalState) -> None:
         await Turn()
-        is_failure = note == "failed" and self.is_up
+        is_failure = state == "failed" and self.is_up
         if not (is_failure and self._broken is Broken.FAILURE_FORGOTTEN):
-            self.note = note
+            self.note = state
 
     @override
     async def up(self) -> None:
         await self._use_disk()
         assert not self.is_up
         self.is_up = self.has_disk = True
-        self.disk.change(size_bytes=Content(size_bytes=SIZE_BYTES).usable_bytes)
+        self.disk.change(size_bytes=DiskContent(size_bytes=SIZE_BYTES).usable_bytes)
 
     @override
     async def down(self) -> None:
@@ -324,11 +326,11 @@ class FakeDevice(Device):
         self.abort()
 
     @override
-    async def connect(self, own: str, peer: str, port: int, secret: str, *, gives_up_changes: bool = False) -> None:
+    async def connect(self, own: str, peer: str, port: int, secret: str, *, discard_my_data: bool = False) -> None:
         await Turn()
         assert self.is_up
         assert self.connection == "StandAlone"
-        self.connection, self.secret, self.gives_up = "WFConnection", secret, gives_up_changes
+        self.connection, self.secret, self.gives_up = "WFConnection", secret, discard_my_data
 
     @override
     async def replace_secret(self) -> None:
@@ -344,16 +346,16 @@ class FakeDevice(Device):
         self._close()
 
     @override
-    def allow_alone(self, is_allowed: bool) -> None:
+    def allow_standalone(self, is_allowed: bool) -> None:
         self.is_alone = is_allowed
 
     @override
     async def promote(self, *, is_first: bool = False) -> None:
         await Turn()
         if is_first:
-            self.disk.change(ancestry=Ancestry(current=next(_UUIDS), base=JUST_CREATED), is_whole=True)
+            self.disk.change(ancestry=GenerationIds(current=next(_UUIDS), base=JUST_CREATED), is_whole=True)
         is_allowed = not (self.has_link and self.peer.is_primary) if self.is_connected else self.is_alone
-        if not (is_allowed and self.has_disk and self.disk.metadata is not None and self.disk.metadata.is_whole):
+        if not (is_allowed and self.has_disk and self.disk.metadata is not None and self.disk.metadata.is_up_to_date):
             raise ResourceFailed("DRBD refuses to become primary")
         self.is_primary = True
         if not self.is_connected:
@@ -379,5 +381,5 @@ class FakeDevice(Device):
         self.disk.signatures = (file_system,)
 
     @override
-    async def pause(self, seconds: float) -> None:
+    async def sleep(self, seconds: float) -> None:
         await Turn()

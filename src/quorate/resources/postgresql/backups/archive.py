@@ -6,92 +6,100 @@ from itertools import groupby
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.resources.postgresql.backups.catalog import Backup, Database, History, begin_of, read_history
+from quorate.resources.postgresql.backups.catalog import (
+    Backup,
+    Database,
+    TimelineHistory,
+    parse_history,
+    segment_start_lsn,
+)
 from quorate.resources.postgresql.backups.repository import Repository
-from quorate.resources.postgresql.history import earlier_history, file_name
+from quorate.resources.postgresql.history import earlier_history, history_file_name
 from quorate.resources.postgresql.session import Row
 from quorate.runtime.shell_scripts import read_script
 from quorate.sdk.resource_type import ResourceFailed
 
-PRIMARY_LOG: Final = """WITH own AS (SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8) AS timeline)
+WAL_STATE_QUERY: Final = """WITH own AS (SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8) AS timeline)
 SELECT system_identifier, timeline, pg_current_wal_flush_lsn() - '0/0',
 pg_size_bytes(current_setting('wal_segment_size')), pg_read_file('pg_wal/' || timeline || '.history', 0, 1000000, true),
 (SELECT string_agg(left(name, 24), ' ') FROM pg_ls_archive_statusdir() WHERE name ~ '^[0-9A-F]{24}.ready')
 FROM own, pg_control_system()"""
-PUSH: Final = read_script(__file__, "push-copy")
-GONE: Final = 200
+PUSH_SCRIPT: Final = read_script(__file__, "push-copy")
+SEGMENT_GONE: Final = 200
 
 
-class PrimaryLog(LocalValue, kw_only=True):
+class WalState(LocalValue, kw_only=True):
     """A snapshot of a primary's WAL state."""
 
-    data: str
-    history: History
+    system_id: str
+    history: TimelineHistory
     history_text: str
     flush_lsn: int
-    file_bytes: int
+    segment_bytes: int
     waiting: frozenset[str]
     """The WAL segments that the server's own archiver has yet to archive."""
 
 
-def read_log(row: Row) -> PrimaryLog:
-    """Parse the result row of `PRIMARY_LOG`."""
+def parse_wal_state(row: Row) -> WalState:
+    """Parse the result row of `WAL_STATE_QUERY`."""
     data, timeline, end, file_bytes, history, waiting = row
-    return PrimaryLog(
-        data=data,
-        history=read_history(int(timeline, 16), history),
+    return WalState(
+        system_id=data,
+        history=parse_history(int(timeline, 16), history),
         history_text=history,
         flush_lsn=int(end),
-        file_bytes=int(file_bytes),
+        segment_bytes=int(file_bytes),
         waiting=frozenset(waiting.split()),
     )
 
 
-async def foreign_timeline(repository: Repository, database: Database, log: PrimaryLog) -> int:
+async def foreign_timeline(repository: Repository, database: Database, wal: WalState) -> int:
     """Return the highest timeline that a diverged copy of this database has archived, or 0 if none is detected."""
-    timelines, own = await repository.timelines(database), log.history
+    timelines, own = await repository.timelines(database), wal.history
     if (newest := max(timelines, default=0)) > own.timeline:
         return newest
-    if database.data == log.data:
-        for timeline in sorted(timelines & {own.timeline, *own.earlier}, reverse=True):
+    if database.system_id == wal.system_id:
+        for timeline in sorted(timelines & {own.timeline, *own.ancestors}, reverse=True):
             if not await _has_same_branch(repository, database, own, timeline):
                 return timeline
     return 0
 
 
-async def own_timeline(repository: Repository, database: Database, log: PrimaryLog, after: int) -> int:
+async def shared_timeline(repository: Repository, database: Database, wal: WalState, after: int) -> int:
     """Return the highest timeline above `after` that the archive shares with a primary, or 0."""
-    own = log.history
-    for timeline in sorted(await repository.timelines(database) & {own.timeline, *own.earlier}, reverse=True):
+    own = wal.history
+    for timeline in sorted(await repository.timelines(database) & {own.timeline, *own.ancestors}, reverse=True):
         if timeline > after and await _has_same_branch(repository, database, own, timeline):
             return timeline
     return 0
 
 
-async def _has_same_branch(repository: Repository, database: Database, own: History, timeline: int) -> bool:
+async def _has_same_branch(repository: Repository, database: Database, own: TimelineHistory, timeline: int) -> bool:
     return (await repository.history(database, timeline)).begin(timeline) in {0, own.begin(timeline)}
 
 
-async def add_history_files(repository: Repository, database: Database, log: PrimaryLog, first: int) -> None:
+async def add_history_files(repository: Repository, database: Database, wal: WalState, first: int) -> None:
     """Archive the missing timeline history files from `first` on. PostgreSQL archives each of them only once."""
-    archived = await repository.archived(database)
-    for timeline in range(max(first, 2), log.history.timeline + 1):
-        if file_name(timeline) not in archived:
-            await repository.put(file_name(timeline), earlier_history(log.history_text, timeline))
+    archived = await repository.list_archive(database)
+    for timeline in range(max(first, 2), wal.history.timeline + 1):
+        if history_file_name(timeline) not in archived:
+            await repository.put(history_file_name(timeline), earlier_history(wal.history_text, timeline))
 
 
-async def fill_gaps(repository: Repository, log: PrimaryLog, backup: Backup) -> list[str]:
+async def fill_gaps(repository: Repository, wal: WalState, backup: Backup) -> list[str]:
     """Archive the WAL segments that are missing since a backup. Return those that this node no longer has."""
     lost = list[str]()
     needed = (
-        name for name in log.history.files(backup.begin, log.flush_lsn, log.file_bytes) if name not in log.waiting
+        name for name in wal.history.segments(backup.begin, wal.flush_lsn, wal.segment_bytes) if name not in wal.waiting
     )
     for directory, names in groupby(needed, lambda name: name[:16]):
-        archived = {name[:24] for name in await repository.archived(backup.database, directory) if name[24:25] == "-"}
+        archived = {
+            name[:24] for name in await repository.list_archive(backup.database, directory) if name[24:25] == "-"
+        }
         for name in sorted({*names} - archived):
-            arguments = (repository.settings.data_folder, name, str(begin_of(name, log.file_bytes)))
-            result = await repository.shell(PUSH, repository.starter, *arguments)
-            if result.exit_code not in {0, GONE}:
+            arguments = (repository.settings.data_folder, name, str(segment_start_lsn(name, wal.segment_bytes)))
+            result = await repository.shell(PUSH_SCRIPT, repository.wrapper, *arguments)
+            if result.exit_code not in {0, SEGMENT_GONE}:
                 raise ResourceFailed(f"{name} cannot be archived: {result.text}")
-            lost += [name] * (result.exit_code == GONE)
+            lost += [name] * (result.exit_code == SEGMENT_GONE)
     return lost

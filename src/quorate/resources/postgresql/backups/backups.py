@@ -18,11 +18,11 @@ from quorate.model.resources.replication import BackupTimes
 from quorate.resources.job_schedule import last_time_s
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql.backups.jobs import Jobs, cancel
-from quorate.resources.postgresql.backups.keeper import Keeper, now_s
+from quorate.resources.postgresql.backups.keeper import RepositoryMaintainer, now_s
 from quorate.resources.postgresql.backups.option_checks import check_schedules
-from quorate.resources.postgresql.backups.other_data import OtherData
+from quorate.resources.postgresql.backups.other_data import DataAdopter
 from quorate.resources.postgresql.backups.record import BackupRecord, StoredRecord
-from quorate.resources.postgresql.backups.recovery import time_text
+from quorate.resources.postgresql.backups.recovery import format_time
 from quorate.resources.postgresql.backups.repository import Repository
 from quorate.resources.postgresql.backups.restores import Restores
 from quorate.resources.postgresql.backups.standby_check import StandbyCheck
@@ -35,21 +35,21 @@ from quorate.runtime.clock import running_time_s
 from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import Context, Json, ResourceFailed, ResourceProblem
 
-FIRST_PAUSE_S: Final = 5.0
-LONGEST_PAUSE_S: Final = 1800.0
+MIN_BACKOFF_S: Final = 5.0
+MAX_BACKOFF_S: Final = 1800.0
 """The backoff after a failure doubles up to this value."""
 OVERDUE_S: Final = 24 * 3600.0
-LATE_FILE_S: Final = 300
-WATCH_S: Final = 10.0
+MAX_ARCHIVE_DELAY_S: Final = 300
+CHECK_INTERVAL_S: Final = 10.0
 """The check interval on a replica that does not write to the repository."""
-VERIFY_AGAIN_S: Final = 6 * 3600.0
-OWN_SESSION: Final = "application_name=quorate-backups"
+VERIFY_RETRY_S: Final = 6 * 3600.0
+BACKUP_SESSION: Final = "application_name=quorate-backups"
 NEEDS_RESTART: Final = (
     "there is no archive and no backup until the primary restarts; run `quorate replica restart GROUP`"
 )
-ARCHIVER: Final = f"""SELECT current_setting('archive_mode') <> 'off', count(name),
+ARCHIVER_QUERY: Final = f"""SELECT current_setting('archive_mode') <> 'off', count(name),
 coalesce(last_failed_time > coalesce(last_archived_time, '-infinity'), false),
-coalesce(min(modification) < now() - interval '{LATE_FILE_S} s', false)
+coalesce(min(modification) < now() - interval '{MAX_ARCHIVE_DELAY_S} s', false)
 FROM pg_stat_archiver LEFT JOIN pg_ls_archive_statusdir() ON name LIKE '%.ready'
 GROUP BY last_failed_time, last_archived_time"""  # noqa: S608 - all words are our own
 
@@ -59,7 +59,7 @@ def is_verification_due(schedule: str, record: BackupRecord, wall_s: float) -> b
     if not schedule or (due_s := last_time_s(schedule, wall_s)) <= record.verified_s:
         return False
     tried_s = max(record.verify_began_s, record.verify_failed_s)
-    return due_s > tried_s or wall_s >= tried_s + VERIFY_AGAIN_S
+    return due_s > tried_s or wall_s >= tried_s + VERIFY_RETRY_S
 
 
 class Backups:
@@ -68,14 +68,14 @@ class Backups:
     def __init__(
         self, context: Context, directories: Directories, server: Server, settings: Callable[[], Settings]
     ) -> None:
-        self.other_data = OtherData(directories, server)
+        self.other_data = DataAdopter(directories, server)
         self._context, self._server, self._settings = context, server, settings
         self._repository = Repository(context, directories, settings())
         self._restores = Restores(self._repository, directories.for_tasks(), self.other_data)
-        self._keeper: Keeper | None = None
+        self._maintainer: RepositoryMaintainer | None = None
         """None unless this replica is a primary with backups."""
         self._work: asyncio.Task[None] | None = None
-        self._failure, self._pause_s, self._due_s = "", FIRST_PAUSE_S, 0.0
+        self._failure, self._pause_s, self._due_s = "", MIN_BACKOFF_S, 0.0
         self._record, self._jobs, self._check = StoredRecord(context), Jobs(), StandbyCheck(self._repository)
         self._is_primary, self._trouble = False, ""
 
@@ -92,10 +92,10 @@ class Backups:
             return ""
         if not self._is_primary:
             return self._check.problem
-        record = (self._record.value or BackupRecord()).at(self._repository.location)
-        problems = [self._trouble, self._failure or (self._keeper.problem if self._keeper is not None else "")]
+        record = (self._record.value or BackupRecord()).for_location(self._repository.location)
+        problems = [self._trouble, self._failure or (self._maintainer.problem if self._maintainer is not None else "")]
         if record.verify_failed_s:
-            at = time_text(record.verify_failed_s)
+            at = format_time(record.verify_failed_s)
             problems.append(f"the verification has failed at {at}; see `quorate logs`")
         if names := self._repository.unused_passphrases:
             problems.append(
@@ -107,13 +107,13 @@ class Backups:
         return "; ".join(filter(None, problems))
 
     async def before_promotion(self) -> None:
-        """Pause the archiver until this primary is confirmed as the repository's writer. `step` reports any failure."""
+        """Pause the archiver until this primary is confirmed as the repository's writer. `step_as_primary` reports any failure."""
         await self._stop_work()
         self._is_primary = True
         with contextlib.suppress(ResourceProblem):
             await self._configure()
         with contextlib.suppress(ResourceProblem):
-            await self._repository.let_archiver("wait")
+            await self._repository.set_archiver("wait")
 
     async def _configure(self) -> None:
         # The server keeps its port and data directory until it restarts.
@@ -130,7 +130,7 @@ class Backups:
     def _is_idle(self) -> bool:
         return self._work is None or self._work.done()
 
-    async def watch(self) -> None:
+    async def step_as_standby(self) -> None:
         """Start a standby's periodic repository check if it is due. For a stopped standby, run no programs."""
         if self._settings().backup_options and self._is_idle and running_time_s() >= self._due_s:
             try:
@@ -138,16 +138,19 @@ class Backups:
                     await self._configure()
             except ResourceProblem as problem:
                 self._check.problem, runs = str(problem), False
-            self._due_s, self._work = running_time_s() + WATCH_S, start_task(self._watch(runs=runs), "backup check")
+            self._due_s, self._work = (
+                running_time_s() + CHECK_INTERVAL_S,
+                start_task(self._check_standby(runs=runs), "backup check"),
+            )
 
-    async def _watch(self, *, runs: bool) -> None:
+    async def _check_standby(self, *, runs: bool) -> None:
         with contextlib.suppress(ResourceProblem):  # the status already reports an unresponsive store or disk
-            record = await self._record.follow()
+            record = await self._record.refresh()
             if runs:
-                await self._check.look(record)
-                await self._restores.tidy()
+                await self._check.run(record)
+                await self._restores.clean_up()
 
-    async def step(self) -> None:
+    async def step_as_primary(self) -> None:
         """Start any backup work that is due on a primary."""
         if not self._settings().backup_options:
             return await self._stop_work()
@@ -158,26 +161,26 @@ class Backups:
             self._trouble = f"backups are not possible: {problem}"
 
     async def _step(self) -> str:
-        ((is_on, waiting, has_failed, is_late),) = await self._server.query(ARCHIVER)
+        ((is_on, waiting, has_failed, is_late),) = await self._server.query(ARCHIVER_QUERY)
         if is_on != "t":
             return NEEDS_RESTART
-        keeper = self._keeper = self._keeper or Keeper(
+        maintainer = self._maintainer = self._maintainer or RepositoryMaintainer(
             self._context, self._repository, self.other_data, self._record, self._query
         )
         wrong = check_schedules(self._settings())
         if not self._is_idle:
             if running_time_s() > self._due_s + OVERDUE_S:
                 return "the backup is overdue: it has not finished within a day"
-        elif running_time_s() >= self._due_s and keeper.has_work():
-            self._due_s, self._work = running_time_s(), start_task(self._keep(keeper), "backup")
+        elif running_time_s() >= self._due_s and maintainer.has_work():
+            self._due_s, self._work = running_time_s(), start_task(self._maintain(maintainer), "backup")
         elif (
-            keeper.backups
+            maintainer.backups
             and not wrong
             and not self._jobs.running()
             and is_verification_due(self._settings().verify_schedule, self._record.value or BackupRecord(), now_s())
         ):
             await self._start(DatabaseJobRequest(group="", id=secrets.token_hex(4), action="verify"))
-        if keeper.writes and waiting != "0" and "t" in {has_failed, is_late}:
+        if maintainer.is_writer and waiting != "0" and "t" in {has_failed, is_late}:
             return (
                 f"the archive does not take the WAL, so the disk fills (files that wait: {waiting}); see `quorate logs`"
             )
@@ -186,31 +189,34 @@ class Backups:
     async def _query(self, statement: str) -> Row:
         """Query the primary on a separate connection, because the main one may be busy."""
         try:
-            return (await self._server.query(statement, kind=OWN_SESSION))[0]
+            return (await self._server.query(statement, kind=BACKUP_SESSION))[0]
         except QueryFailed as problem:
             raise ResourceFailed(f"PostgreSQL does not respond: {problem}") from problem
         finally:
-            self._server.disconnect(OWN_SESSION)
+            self._server.disconnect(BACKUP_SESSION)
 
-    async def _keep(self, keeper: Keeper) -> None:
-        pause_s, self._pause_s = self._pause_s, min(2 * self._pause_s, LONGEST_PAUSE_S if keeper.writes else WATCH_S)
+    async def _maintain(self, maintainer: RepositoryMaintainer) -> None:
+        pause_s, self._pause_s = (
+            self._pause_s,
+            min(2 * self._pause_s, MAX_BACKOFF_S if maintainer.is_writer else CHECK_INTERVAL_S),
+        )
         with contextlib.suppress(ResourceProblem):  # the next restore reports the error
-            await self._restores.tidy()
+            await self._restores.clean_up()
         try:
-            await keeper.work()
+            await maintainer.maintain()
         except ResourceProblem as problem:
             if (failure := f"the backup is overdue: {problem}") != self._failure:
                 self._context.log(failure, level="warning")
             self._failure = failure
         else:
-            self._failure, self._pause_s, pause_s = "", FIRST_PAUSE_S, FIRST_PAUSE_S
+            self._failure, self._pause_s, pause_s = "", MIN_BACKOFF_S, MIN_BACKOFF_S
         finally:
-            self._due_s = running_time_s() + (pause_s if keeper.writes else min(pause_s, WATCH_S))
+            self._due_s = running_time_s() + (pause_s if maintainer.is_writer else min(pause_s, CHECK_INTERVAL_S))
 
     async def _stop_work(self) -> None:
-        work, self._work, self._keeper = self._work, None, None
+        work, self._work, self._maintainer = self._work, None, None
         await cancel(*filter(None, [work]), *self._jobs.running("archive", "backup", "take", "verify"))
-        self._failure, self._trouble, self._pause_s, self._due_s = "", "", FIRST_PAUSE_S, 0.0
+        self._failure, self._trouble, self._pause_s, self._due_s = "", "", MIN_BACKOFF_S, 0.0
         self._check = StandbyCheck(self._repository)
 
     async def stop_primary(self) -> None:
@@ -226,7 +232,7 @@ class Backups:
     async def before_rebuild(self) -> None:
         """Delete the leftovers of interrupted restores. In a tablespace directory, they would block a base backup."""
         with contextlib.suppress(ResourceProblem):  # the rebuild reports any directory that is in its way
-            await wait_with_progress(self._context, "deleting unfinished restores", self._restores.tidy())
+            await wait_with_progress(self._context, "deleting unfinished restores", self._restores.clean_up())
 
     async def seed_replica(
         self, query_primary: Callable[[], Awaitable[PrimaryState | None]], *, after_adoption: bool
@@ -240,7 +246,7 @@ class Backups:
         try:
             await self._configure()
             restore = self._restores.seed_replica(
-                await self._record.read(), primary, only_present_timeline=after_adoption
+                await self._record.read(), primary, only_current_timeline=after_adoption
             )
             position = await wait_with_progress(self._context, "restoring a backup", restore)
             if not (await query_primary() or primary).can_continue(position):
@@ -251,7 +257,7 @@ class Backups:
         self._context.log("this instance was restored from a backup")
         return True
 
-    async def job(self, body: Json) -> Json:
+    async def handle_job(self, body: Json) -> Json:
         """Start a user-requested job (idempotent), and return its state immediately. Raise ResourceProblem."""
         request = msgspec.convert(body, DatabaseJobRequest)
         if not re.fullmatch("[a-z0-9]{1,32}", request.id):
@@ -259,8 +265,8 @@ class Backups:
         if request.id not in self._jobs:
             if request.action != "inspect":
                 await self._configure()
-            if self._is_primary and self._keeper is None:
-                await self.step()
+            if self._is_primary and self._maintainer is None:
+                await self.step_as_primary()
             await self._start(request)
         response: Json = msgspec.to_builtins(self._jobs.state(request.id))
         return response
@@ -277,50 +283,50 @@ class Backups:
             "list": self._list,
             "plan": self._plan,
             "restore": self._restore,
-            "take": self._take,
+            "take": self._take_repository,
             "verify": self._verify,
         }[request.action]
         await self._jobs.start(request.id, request.action, partial(work, request))
 
-    def _primary(self) -> Keeper:
-        if self._keeper is None:
+    def _primary(self) -> RepositoryMaintainer:
+        if self._maintainer is None:
             raise ResourceFailed(self._trouble or "no primary runs here; see `quorate status`")
-        return self._keeper
+        return self._maintainer
 
     async def _read_record(self) -> BackupRecord:
-        return (await self._record.read()).at(self._repository.location)
+        return (await self._record.read()).for_location(self._repository.location)
 
     async def _list(self, _: DatabaseJobRequest) -> DatabaseJob:
-        return DatabaseJob(backups=tuple(one.shown for one in (await self._repository.catalog()).backups))
+        return DatabaseJob(backups=tuple(one.info for one in (await self._repository.catalog()).backups))
 
     async def _inspect(self, request: DatabaseJobRequest) -> DatabaseJob:
         return DatabaseJob(found=await self.other_data.inspect(self._settings(), request.folder))
 
     async def _back_up(self, request: DatabaseJobRequest) -> DatabaseJob:
-        catalog, self._failure = await self._primary().work("full" if request.is_full else "incr"), ""
-        return DatabaseJob(backups=tuple(one.shown for one in catalog.backups))
+        catalog, self._failure = await self._primary().maintain("full" if request.is_full else "incr"), ""
+        return DatabaseJob(backups=tuple(one.info for one in catalog.backups))
 
-    async def _take(self, request: DatabaseJobRequest) -> DatabaseJob:
-        await self._primary().look(takes=True)
-        self._jobs.note(request.id, "creating a backup")
-        catalog, self._failure = await self._primary().work(), ""
-        return DatabaseJob(backups=tuple(one.shown for one in catalog.backups))
+    async def _take_repository(self, request: DatabaseJobRequest) -> DatabaseJob:
+        await self._primary().check(take_over=True)
+        self._jobs.set_progress(request.id, "creating a backup")
+        catalog, self._failure = await self._primary().maintain(), ""
+        return DatabaseJob(backups=tuple(one.info for one in catalog.backups))
 
     async def _archive(self, request: DatabaseJobRequest) -> DatabaseJob:
         """Archive all commits. Do nothing on a standby, or if this resource has never written to the repository."""
         if not self._is_primary or self._trouble == NEEDS_RESTART:
             return DatabaseJob()
-        self._jobs.note(request.id, "archiving the newest commits")
-        await (keeper := self._primary()).look(finds_gaps=True)
-        if not keeper.writes and not (await self._read_record()).timeline:
+        self._jobs.set_progress(request.id, "archiving the newest commits")
+        await (maintainer := self._primary()).check(find_gaps=True)
+        if not maintainer.is_writer and not (await self._read_record()).timeline:
             return DatabaseJob()
-        return DatabaseJob(archived_s=now_s(), reached=await keeper.archive(f"quorate-{request.id}"))
+        return DatabaseJob(archived_s=now_s(), reached=await maintainer.archive(f"quorate-{request.id}"))
 
     async def _plan(self, request: DatabaseJobRequest) -> DatabaseJob:
         choice = await self._restores.plan(await self._read_record(), request)
-        _, archived_s = await self._repository.newest_file(choice.backup.database, choice.history)
+        _, archived_s = await self._repository.newest_segment(choice.backup.database, choice.history)
         return DatabaseJob(
-            backups=(choice.backup.shown,),
+            backups=(choice.backup.info,),
             archived_s=archived_s,
             is_former_database=choice.is_previous_database,
             warnings=(*choice.warnings, *["this time is in the future"] * (request.target.time_s > now_s())),
@@ -330,28 +336,39 @@ class Backups:
         if request.must_reach is None:
             with contextlib.nullcontext() if request.target.is_newest else contextlib.suppress(ResourceFailed):
                 request = replace(request, must_reach=(await self._archive(request)).reached * request.target.is_newest)
-        say = partial(self._jobs.note, request.id)
-        choice, found = await self._restores.beside_data(await self._read_record(), request, say)
+        report = partial(self._jobs.set_progress, request.id)
+        choice, found = await self._restores.restore_alongside(await self._read_record(), request, report)
         return DatabaseJob(found=found, warnings=choice.warnings)
 
     async def _verify(self, request: DatabaseJobRequest) -> DatabaseJob:
         """Restore the newest backup up to a new restore point. Later WAL could create a tablespace that is in use."""
-        keeper, say, location = self._primary(), partial(self._jobs.note, request.id), self._repository.location
-        if keeper.backups:  # the load may cause a failover, and must not cause another on the next primary
-            await self._record.change(location, verify_began_s=now_s())
+        maintainer, report, location = (
+            self._primary(),
+            partial(self._jobs.set_progress, request.id),
+            self._repository.location,
+        )
+        if maintainer.backups:  # the load may cause a failover, and must not cause another on the next primary
+            await self._record.update(location, verify_began_s=now_s())
         try:
-            say("archiving the newest commits")
-            await keeper.look(finds_gaps=True)
-            if not keeper.backups:
-                raise ResourceFailed(keeper.problem or "there is no backup yet; run `quorate postgresql backup GROUP`")
-            target, began_s = RestoreTarget(name=f"quorate-{request.id}", backup=keeper.backups[-1].shown.name), now_s()
-            await keeper.archive(target.name)
-            choice, _ = await self._restores.beside_data(await self._record.own(), replace(request, target=target), say)
+            report("archiving the newest commits")
+            await maintainer.check(find_gaps=True)
+            if not maintainer.backups:
+                raise ResourceFailed(
+                    maintainer.problem or "there is no backup yet; run `quorate postgresql backup GROUP`"
+                )
+            target, began_s = (
+                RestoreTarget(name=f"quorate-{request.id}", backup=maintainer.backups[-1].info.name),
+                now_s(),
+            )
+            await maintainer.archive(target.name)
+            choice, _ = await self._restores.restore_alongside(
+                await self._record.acquire(), replace(request, target=target), report
+            )
         except ResourceProblem as problem:
-            if keeper.backups:
+            if maintainer.backups:
                 self._context.log(f"the verification of the backups has failed: {problem}", level="warning")
-                await self._record.change(location, verify_failed_s=now_s())
+                await self._record.update(location, verify_failed_s=now_s())
             raise
         self._context.log(f"backup {target.backup} is verified")
-        await self._record.change(location, verified_s=began_s, verify_failed_s=0.0)
-        return DatabaseJob(backups=(choice.backup.shown,), archived_s=began_s)
+        await self._record.update(location, verified_s=began_s, verify_failed_s=0.0)
+        return DatabaseJob(backups=(choice.backup.info,), archived_s=began_s)

@@ -8,30 +8,30 @@ import msgspec
 
 from quorate.model.base import LocalValue
 from quorate.model.resources.database_jobs import DatabaseBackup
-from quorate.resources.postgresql.positions import log_place
+from quorate.resources.postgresql.positions import parse_lsn
 from quorate.sdk.resource_type import ResourceFailed
 
 
 class Database(LocalValue, kw_only=True):
     """One database of a stanza. A major upgrade adds another one."""
 
-    data: str
+    system_id: str
     version: str
     archive: str
     """The name of its directory in the archive."""
-    newest_file: str = ""
+    newest_segment: str = ""
     """The name of the highest archived WAL segment."""
 
 
 class Backup(LocalValue, kw_only=True):
     """One backup. `begin` and `end` are its start and stop LSNs."""
 
-    shown: DatabaseBackup
+    info: DatabaseBackup
     database: Database
     began_s: float
     begin: int
     end: int
-    has_damaged_pages: bool = False
+    has_corrupt_pages: bool = False
     tablespaces: Mapping[int, str] = {}
     """The directory of each tablespace, by OID. pgBackRest lists them only when queried for a single backup."""
 
@@ -43,46 +43,50 @@ class Catalog(LocalValue):
     backups: tuple[Backup, ...] = ()
 
 
-class History(LocalValue):
+class TimelineHistory(LocalValue):
     """A timeline, and the LSN at which each of its ancestors ends."""
 
     timeline: int
-    earlier: Mapping[int, int]
+    ancestors: Mapping[int, int]
 
     def contains(self, backup: Backup) -> bool:
         """Return True if the backup lies on this timeline's history."""
-        timeline = backup.shown.timeline
-        end = backup.end if timeline == self.timeline else self.earlier.get(timeline, -1)
+        timeline = backup.info.timeline
+        end = backup.end if timeline == self.timeline else self.ancestors.get(timeline, -1)
         return self.begin(timeline) <= backup.end <= end
 
     def begin(self, timeline: int) -> int:
         """Return the LSN at which this timeline or one of its ancestors starts."""
-        return max((end for earlier, end in self.earlier.items() if earlier < timeline), default=0)
+        return max((end for ancestors, end in self.ancestors.items() if ancestors < timeline), default=0)
 
-    def files(self, begin: int, end: int, file_bytes: int) -> Iterator[str]:
+    def segments(self, begin: int, end: int, segment_bytes: int) -> Iterator[str]:
         """Yield the names of the WAL segments from `begin` up to, but excluding, the one that contains `end`."""
-        for number in range(begin // file_bytes, end // file_bytes):
-            ancestors = (timeline for timeline, last in sorted(self.earlier.items()) if number < last // file_bytes)
-            yield file_of(next(ancestors, self.timeline), number * file_bytes, file_bytes)
+        for number in range(begin // segment_bytes, end // segment_bytes):
+            ancestors = (
+                timeline for timeline, last in sorted(self.ancestors.items()) if number < last // segment_bytes
+            )
+            yield segment_name(next(ancestors, self.timeline), number * segment_bytes, segment_bytes)
 
 
-def file_of(timeline: int, place: int, file_bytes: int) -> str:
+def segment_name(timeline: int, lsn: int, segment_bytes: int) -> str:
     """Return the name of the WAL segment that contains an LSN."""
-    return f"{timeline:08X}{place >> 32:08X}{(place & 0xFFFFFFFF) // file_bytes:08X}"
+    return f"{timeline:08X}{lsn >> 32:08X}{(lsn & 0xFFFFFFFF) // segment_bytes:08X}"
 
 
-def begin_of(file: str, file_bytes: int) -> int:
+def segment_start_lsn(file: str, segment_bytes: int) -> int:
     """Return the first LSN of a WAL segment."""
-    return (int(file[8:16], 16) << 32) + int(file[16:24], 16) * file_bytes
+    return (int(file[8:16], 16) << 32) + int(file[16:24], 16) * segment_bytes
 
 
-def read_history(timeline: int, text: str) -> History:
+def parse_history(timeline: int, text: str) -> TimelineHistory:
     """Parse a timeline history file."""
     lines = (line.split() for line in text.splitlines())
-    return History(timeline, {int(one[0]): log_place(one[1]) for one in lines if len(one) > 1 and one[0].isdigit()})
+    return TimelineHistory(
+        timeline, {int(one[0]): parse_lsn(one[1]) for one in lines if len(one) > 1 and one[0].isdigit()}
+    )
 
 
-def read_catalog(text: str) -> Catalog:
+def parse_catalog(text: str) -> Catalog:
     """Parse the output of `pgbackrest info` for one stanza. Raise ResourceFailed."""
     try:
         (stanza,) = msgspec.json.decode(text)
@@ -91,16 +95,16 @@ def read_catalog(text: str) -> Catalog:
         newest = {one["database"]["id"]: one["max"] or "" for one in stanza.get("archive", ())}
         databases = {
             one["id"]: Database(
-                data=str(one["system-id"]),
+                system_id=str(one["system-id"]),
                 version=one["version"],
                 archive=f"{one['version']}-{one['id']}",
-                newest_file=newest.get(one["id"], ""),
+                newest_segment=newest.get(one["id"], ""),
             )
             for one in sorted(stanza["db"], key=lambda one: one["id"])
         }
         backups = tuple(
             Backup(
-                shown=DatabaseBackup(
+                info=DatabaseBackup(
                     name=one["label"],
                     kind={"incr": "incremental", "diff": "differential"}.get(one["type"], one["type"]),
                     ended_s=one["timestamp"]["stop"] + 1.0,  # pgBackRest truncates to whole seconds
@@ -110,9 +114,9 @@ def read_catalog(text: str) -> Catalog:
                 ),
                 database=databases[one["database"]["id"]],
                 began_s=one["timestamp"]["start"],
-                begin=log_place(one["lsn"]["start"]),
-                end=log_place(one["lsn"]["stop"]),
-                has_damaged_pages=bool(one.get("error")),
+                begin=parse_lsn(one["lsn"]["start"]),
+                end=parse_lsn(one["lsn"]["stop"]),
+                has_corrupt_pages=bool(one.get("error")),
                 tablespaces={int(space["oid"]): space["destination"] for space in one.get("tablespace") or ()},
             )
             for one in stanza["backup"]

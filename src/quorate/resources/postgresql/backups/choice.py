@@ -7,28 +7,35 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.model.resources.database_jobs import DatabaseJobRequest, RestoreTarget
-from quorate.resources.postgresql.backups.catalog import Backup, Catalog, History
+from quorate.resources.postgresql.backups.catalog import Backup, Catalog, TimelineHistory
 from quorate.resources.postgresql.backups.record import BackupRecord
-from quorate.resources.postgresql.backups.recovery import time_text
+from quorate.resources.postgresql.backups.recovery import format_time
 from quorate.resources.postgresql.backups.repository import Repository
-from quorate.resources.postgresql.backups.writer import TAKE, Writer, is_reader, lacks_backup, last_timeline, name_of
+from quorate.resources.postgresql.backups.writer import (
+    TAKE_COMMAND,
+    Writer,
+    is_reader,
+    lacks_backup,
+    last_timeline,
+    writer_name,
+)
 from quorate.sdk.resource_type import ResourceFailed
 
-NO_SUBSCRIPTIONS: Final = "max_logical_replication_workers"
+LOGICAL_WORKERS_SETTING: Final = "max_logical_replication_workers"
 
 
-class Choice(LocalValue, kw_only=True):
+class RestorePlan(LocalValue, kw_only=True):
     """The backup from which a restore starts, and the timeline that it follows."""
 
     backup: Backup
-    history: History
+    history: TimelineHistory
     is_previous_database: bool
     is_foreign: bool
     """True if the backup belongs to another resource, as in a rehearsal."""
     warnings: tuple[str, ...]
 
 
-async def choose(repository: Repository, record: BackupRecord, request: DatabaseJobRequest) -> Choice:
+async def plan_restore(repository: Repository, record: BackupRecord, request: DatabaseJobRequest) -> RestorePlan:
     """Return the newest backup from which the target can be reached. Raise ResourceProblem."""
     catalog, target = await repository.catalog(), request.target
     if lacks_backup(record, catalog) and not target.backup:
@@ -37,9 +44,9 @@ async def choose(repository: Repository, record: BackupRecord, request: Database
             "another node, or name an older backup with --backup"
         )
     writer = await repository.writer(catalog)
-    is_own = any(one.data == request.own_data for one in catalog.databases)
+    is_own = any(one.system_id == request.own_data for one in catalog.databases)
     last = last_timeline(record, writer, request.own_timeline if is_own else 0)
-    histories = dict[str, tuple[History, int]]()
+    histories = dict[str, tuple[TimelineHistory, int]]()
     for backup in reversed(_candidates(catalog, writer, target)):
         database = backup.database
         if database.archive not in histories:
@@ -48,24 +55,24 @@ async def choose(repository: Repository, record: BackupRecord, request: Database
             histories[database.archive] = await repository.history(database, timeline), max(timelines)
         history, newest = histories[database.archive]
         if history.contains(backup):
-            (detailed,) = (await repository.catalog(backup.shown.name)).backups
+            (detailed,) = (await repository.catalog(backup.info.name)).backups
             ignored = newest if newest > history.timeline and not target.timeline else 0
             warnings, is_foreign = [*_warnings(record, writer, ignored)], is_reader(record, writer)
-            if is_foreign and repository.settings.given.get(NO_SUBSCRIPTIONS) != "0":
+            if is_foreign and repository.settings.parameters.get(LOGICAL_WORKERS_SETTING) != "0":
                 warnings.append(
                     "if the original has subscriptions, this instance can take their rows; for a rehearsal, first add "
-                    f"{NO_SUBSCRIPTIONS}=0 to its settings"
+                    f"{LOGICAL_WORKERS_SETTING}=0 to its settings"
                 )
             dropped = writer.origin.used_timeline if writer is not None and not target.timeline else 0
-            if target.time_s and backup.shown.timeline <= dropped < history.timeline:
+            if target.time_s and backup.info.timeline <= dropped < history.timeline:
                 warnings.append(
                     "if an earlier restore has dropped commits from before this time, they stay lost; to get them "
-                    f"back, give --timeline {backup.shown.timeline}"
-                    + (f", or a later one up to {dropped}" if dropped > backup.shown.timeline else "")
+                    f"back, give --timeline {backup.info.timeline}"
+                    + (f", or a later one up to {dropped}" if dropped > backup.info.timeline else "")
                 )
-            if backup.has_damaged_pages:
-                warnings.append(f"backup {backup.shown.name} has damaged pages; --backup chooses an older one")
-            return Choice(
+            if backup.has_corrupt_pages:
+                warnings.append(f"backup {backup.info.name} has damaged pages; --backup chooses an older one")
+            return RestorePlan(
                 is_foreign=is_foreign,
                 backup=detailed,
                 history=history,
@@ -77,21 +84,19 @@ async def choose(repository: Repository, record: BackupRecord, request: Database
 
 def _candidates(catalog: Catalog, writer: Writer | None, target: RestoreTarget) -> list[Backup]:
     foreign = writer.foreign_backups if writer is not None and not target.backup else ()
-    backups = [
-        one for one in catalog.backups if target.backup in {"", one.shown.name} and one.shown.name not in foreign
-    ]
+    backups = [one for one in catalog.backups if target.backup in {"", one.info.name} and one.info.name not in foreign]
     if not backups:
         raise ResourceFailed(f"the repository has no backup {target.backup}".rstrip())
     if target.time_s:
-        if target.time_s < (first_s := min(one.shown.ended_s for one in backups)):
-            raise ResourceFailed(f"no backup has finished before this time; the earliest is {time_text(first_s)}")
-        return [one for one in backups if one.shown.ended_s <= target.time_s]
+        if target.time_s < (first_s := min(one.info.ended_s for one in backups)):
+            raise ResourceFailed(f"no backup has finished before this time; the earliest is {format_time(first_s)}")
+        return [one for one in backups if one.info.ended_s <= target.time_s]
     return [one for one in backups if target.backup or one.database == catalog.databases[-1]]
 
 
 def _warnings(record: BackupRecord, writer: Writer | None, ignored: int) -> Iterator[str]:
     if is_reader(record, writer):
-        yield f"{name_of(writer)} writes to this repository; if this database replaces it, run {TAKE}"
+        yield f"{writer_name(writer)} writes to this repository; if this database replaces it, run {TAKE_COMMAND}"
     if ignored:
         yield (
             f"the restore does not follow timeline {ignored}, because another instance of the database has archived it"

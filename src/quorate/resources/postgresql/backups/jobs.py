@@ -41,7 +41,7 @@ class Jobs:
             self._failures.pop(old, None)
         await asyncio.sleep(0)  # a task that is canceled before it starts would record no result
 
-    def note(self, name: str, progress: str) -> None:
+    def set_progress(self, name: str, progress: str) -> None:
         """Set the progress message of a job."""
         self._states[name] = DatabaseJob(progress=progress)
 

@@ -13,7 +13,7 @@ from quorate.resources.postgresql.backup_properties import PROGRAM_PATH, local_r
 from quorate.resources.postgresql.manifest import Settings
 from quorate.runtime.shell_scripts import read_script, shell_command
 
-TRY: Final = read_script(__file__, "try-options", PROGRAM_PATH=PROGRAM_PATH)
+CHECK_SCRIPT: Final = read_script(__file__, "try-options", PROGRAM_PATH=PROGRAM_PATH)
 
 
 def _failed(name: str, reason: str) -> NodeCheck:
@@ -37,7 +37,7 @@ async def check_options(
         return ()
     lines = "".join(f"{name}={value}\n" for name, value in options if name != "stanza")
     directory = local_repository(dict(options))
-    _, output = await run(*shell_command(TRY, str(programs), directory), BACKUP_OPTIONS=f"[global]\n{lines}")
+    _, output = await run(*shell_command(CHECK_SCRIPT, str(programs), directory), BACKUP_OPTIONS=f"[global]\n{lines}")
     faults = re.findall(r"(?:ERROR: (?:\[\d+\]: )?|WARN: configuration file contains )(.*)", output)
     if directory and Path(directory).is_relative_to(settings.data_folder):
         faults.append(f"{directory} is in the data directory, where a new base backup would delete it")

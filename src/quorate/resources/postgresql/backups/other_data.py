@@ -12,10 +12,10 @@ from quorate.files.mounts import mount_of
 from quorate.files.paths import fsync_directory, locate_file, read_head
 from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.resources.database_jobs import FoundData
-from quorate.resources.postgresql.folders import DISK_TIMEOUT_S, INCOMPLETE, Directories, data_version
+from quorate.resources.postgresql.folders import DISK_TIMEOUT_S, INCOMPLETE_SUFFIX, Directories, data_version
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.programs import NoPrograms, find_programs
-from quorate.resources.postgresql.server import STANDBY_MARK, Server
+from quorate.resources.postgresql.programs import NoBinaries, find_bindir
+from quorate.resources.postgresql.server import STANDBY_MARKER, Server
 from quorate.resources.server_processes import ServerKey, find_server
 from quorate.runtime.disk_work import DiskNotResponding, DiskWork
 from quorate.runtime.shell_scripts import read_script, shell_command
@@ -24,9 +24,9 @@ from quorate.sdk.resource_type import ResourceFailed
 
 T = TypeVar("T")
 
-ORIGIN: Final = "quorate.adopted"
+ORIGIN_FILE: Final = "quorate.adopted"
 """The file that holds the `Origin` of the data. Base backups and pgBackRest backups include it."""
-WRITE_ORIGIN: Final = read_script(__file__, "write-origin", ORIGIN=ORIGIN, STANDBY_MARK=STANDBY_MARK)
+WRITE_ORIGIN: Final = read_script(__file__, "write-origin", ORIGIN=ORIGIN_FILE, STANDBY_MARK=STANDBY_MARKER)
 
 
 class Origin(Value, frozen=True, kw_only=True):
@@ -38,18 +38,18 @@ class Origin(Value, frozen=True, kw_only=True):
     given_up: tuple[str, ...] = ()
 
 
-class OtherData:
+class DataAdopter:
     """Inspects and adopts the data directory and its siblings. All methods raise ResourceProblem."""
 
     def __init__(self, directories: Directories, server: Server) -> None:
         self._directories, self._server = directories, server
         self._disk = DiskWork("the disk of PostgreSQL", DISK_TIMEOUT_S, is_shared=True)
 
-    async def on_disk(self, work: Callable[[], T]) -> T:
+    async def run_io(self, work: Callable[[], T]) -> T:
         """Run blocking disk I/O in a thread, and return its result."""
         try:
             return await self._disk.run(work)
-        except NoPrograms as problem:
+        except NoBinaries as problem:
             raise ResourceFailed(str(problem)) from problem
         except (OSError, DiskNotResponding) as problem:
             raise ResourceFailed(f"the files of PostgreSQL cannot be read or written: {problem}") from problem
@@ -59,11 +59,11 @@ class OtherData:
 
         def work() -> Origin:
             try:
-                return decode(read_head(f"{directory}/{ORIGIN}", 4096), Origin, ORIGIN)
+                return decode(read_head(f"{directory}/{ORIGIN_FILE}", 4096), Origin, ORIGIN_FILE)
             except (FileNotFoundError, CorruptData):
                 return Origin()
 
-        return await self.on_disk(work)
+        return await self.run_io(work)
 
     async def inspect(self, settings: Settings, directory: str) -> FoundData:
         """Describe the data in `directory` (default: the data directory).
@@ -78,7 +78,7 @@ class OtherData:
             there = replace(settings, data_folder=str(named))
             if not (version := data_version(there)) or not (named / "global/pg_control").exists():
                 raise ResourceFailed(f"{named} has no database")
-            if Path(f"{named}{INCOMPLETE}").exists():
+            if Path(f"{named}{INCOMPLETE_SUFFIX}").exists():
                 raise ResourceFailed(f"the copy in {named} is not complete")
             if (named / "recovery.signal").exists() or (named / "backup_label").exists():
                 raise ResourceFailed(
@@ -86,18 +86,18 @@ class OtherData:
                 )
             is_own = named == data and self._server.running
             if not is_own and (found := find_server(ServerKey("postgresql", str(named), settings.user))):
-                raise ResourceFailed(f"{found.what} still runs in {named}; stop it with pg_ctl")
+                raise ResourceFailed(f"{found.description} still runs in {named}; stop it with pg_ctl")
             lock = named / "postmaster.pid"  # an unmanaged server has crashed, or runs where this node cannot see it
             if lock.exists() and os.fsencode(self._directories.run) not in read_head(str(lock), 4096):
                 raise ResourceFailed(f"the database in {named} still runs, or has crashed; stop it with pg_ctl")
             if named != data:
                 require_renamable(named, data)
-            find_programs(there, version)
+            find_bindir(there, version)
             return FoundData(folder=str(named), version=version)
 
-        return await self.on_disk(work)
+        return await self.run_io(work)
 
-    async def put_in_place(self, settings: Settings, adoption: Adoption) -> int:
+    async def adopt(self, settings: Settings, adoption: Adoption) -> int:
         """Move the adopted data into the data directory. Return the highest timeline used so far.
 
         The server must be stopped. The previous data are kept in a sibling directory. After a crash, a second call
@@ -105,7 +105,7 @@ class OtherData:
         """
         data = settings.data_folder
         directory, current = adoption.folder or data, await self.origin(data)
-        if current.number == adoption.number and not await self.on_disk(Path(directory).exists):
+        if current.number == adoption.number and not await self.run_io(Path(directory).exists):
             return current.used_timeline
         await self.inspect(settings, directory)
         used = max(adoption.generation, (await self.origin(directory)).used_timeline)
@@ -115,20 +115,20 @@ class OtherData:
         if result.exit_code != 0:
             raise ResourceFailed(f"the user {settings.user} cannot write to {directory}: {result.text}")
         if Path(directory) != Path(data):
-            await self.on_disk(lambda: _swap(data, Path(directory).name, adoption.number))
+            await self.run_io(lambda: _swap(data, Path(directory).name, adoption.number))
         return used
 
-    async def is_given_up(self, settings: Settings, given_up: Collection[str]) -> bool:
+    async def is_discarded(self, settings: Settings, given_up: Collection[str]) -> bool:
         """Return True if the data directory holds one of these databases. Works without its PostgreSQL binaries."""
-        return bool(given_up) and await self.on_disk(lambda: identity_in(settings.data_folder)) in given_up
+        return bool(given_up) and await self.run_io(lambda: read_system_id(settings.data_folder)) in given_up
 
-    async def give_up(self, settings: Settings) -> None:
+    async def discard(self, settings: Settings) -> None:
         """Mark the data as an incomplete copy without a version, which forces a new base backup."""
         await self._directories.mark_incomplete(settings)
         await self._server.run("/bin/rm", "-f", f"{settings.data_folder}/PG_VERSION")
 
 
-def identity_in(directory: str) -> str | None:
+def read_system_id(directory: str) -> str | None:
     """Return the system identifier of the database in a directory, or None if there is none. Raises OSError."""
     control = Path(directory, "global/pg_control")
     return str(int.from_bytes(read_head(str(control), 8), sys.byteorder)) if control.exists() else None
@@ -149,7 +149,7 @@ def _swap(data: str, new_name: str, number: int) -> None:
         names, kept = {one.name for one in Path(data).parent.iterdir()}, f"{place.name}.replaced-{number}"
         while place.name in names and kept in names:
             kept += "x"
-        steps = ((place.name, kept), (place.name + INCOMPLETE, kept + INCOMPLETE), (new_name, place.name))
+        steps = ((place.name, kept), (place.name + INCOMPLETE_SUFFIX, kept + INCOMPLETE_SUFFIX), (new_name, place.name))
         for old, new in steps:
             if old in names:
                 os.rename(old, new, src_dir_fd=place.directory, dst_dir_fd=place.directory)

@@ -33,7 +33,7 @@ class BackupRecord(Value, frozen=True, kw_only=True):
     loss: str = ""
     """What has gone missing from the repository since the last scheduled or manual backup."""
 
-    def at(self, location: str) -> BackupRecord:
+    def for_location(self, location: str) -> BackupRecord:
         """Return this record if it describes `location`, or else an empty one with the same writer."""
         return self if location == self.location else BackupRecord(writer=self.writer, location=location)
 
@@ -60,7 +60,7 @@ class StoredRecord:
         self._stored: BackupRecord | None = None
         self._token: int | None = None
         """The assignment under which this node owns the record."""
-        self._one = asyncio.Lock()
+        self._lock = asyncio.Lock()
 
     async def read(self) -> BackupRecord:
         """Read the record from the cluster database. Raise ResourceFailed."""
@@ -72,12 +72,12 @@ class StoredRecord:
         except NotStored as problem:
             raise ResourceFailed(f"the record of the backups cannot be read: {problem}") from problem
 
-    async def follow(self) -> BackupRecord:
+    async def refresh(self) -> BackupRecord:
         """Reload the record that the primary has written. Raise ResourceFailed."""
         self.value, self._token = await self.read(), None
         return self.value
 
-    async def own(self) -> BackupRecord:
+    async def acquire(self) -> BackupRecord:
         """Return the record for a primary, creating and storing a writer id if needed. Raise ResourceFailed."""
         if self.value is None or self._token != self._context.token:
             record = await self.read()
@@ -90,10 +90,10 @@ class StoredRecord:
             self.value, self._stored, self._token = record, record, self._context.token
         return self.value
 
-    async def change(self, location: str, **fields: Unpack[RecordChanges]) -> None:
+    async def update(self, location: str, **fields: Unpack[RecordChanges]) -> None:
         """Update fields of the primary's record. If the write fails, the next call retries it."""
-        async with self._one:
-            self.value = record = replace((await self.own()).at(location), **fields)
+        async with self._lock:
+            self.value = record = replace((await self.acquire()).for_location(location), **fields)
             if record != self._stored:
                 self._stored = None  # a failed write may still be applied
                 with contextlib.suppress(NotStored):

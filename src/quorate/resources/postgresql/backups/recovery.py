@@ -14,16 +14,16 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.model.resources.database_jobs import RestoreTarget
-from quorate.resources.postgresql.backups.catalog import Backup, History, begin_of, file_of
+from quorate.resources.postgresql.backups.catalog import Backup, TimelineHistory, segment_name, segment_start_lsn
 from quorate.resources.postgresql.backups.repository import LONG_TIMEOUT_MS, SESSION_OPTIONS, Repository
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.positions import log_place
-from quorate.resources.postgresql.server import STANDBY_MARK
+from quorate.resources.postgresql.positions import parse_lsn
+from quorate.resources.postgresql.server import STANDBY_MARKER
 from quorate.runtime.shell_scripts import read_script
 from quorate.sdk.resource_type import ResourceFailed
 
 RECOVER: Final = read_script(__file__, "recover")
-CUT: Final = read_script(__file__, "cut-wal", STANDBY_MARK=STANDBY_MARK)
+TRUNCATE_WAL: Final = read_script(__file__, "cut-wal", STANDBY_MARK=STANDBY_MARKER)
 READ_ALL: Final = read_script(__file__, "read-all")
 _ISOLATED: Final = {"autovacuum": "off", "fsync": "off", "max_worker_processes": "0", "restore_command": "false"}
 """Without background workers, no subscription or extension job can reach another server."""
@@ -53,16 +53,16 @@ _NOT_REACHED: Final = "recovery ended before configured recovery target"
 CONTROL_DATA: Final = read_script(__file__, "control-data")
 
 
-class Recovered(LocalValue, kw_only=True):
+class RecoveryResult(LocalValue, kw_only=True):
     """Where a recovery has ended. The times are wall-clock times, or 0 if PostgreSQL did not log them."""
 
     timeline: int
-    end: int
+    end_lsn: int
     last_commit_s: float
     next_commit_s: float
 
 
-def time_text(time_s: float) -> str:
+def format_time(time_s: float) -> str:
     """Format a wall-clock time as UTC."""
     return f"{datetime.fromtimestamp(time_s, UTC):%Y-%m-%d %H:%M:%S} UTC"
 
@@ -77,7 +77,7 @@ class Recovery:
         """Restore the backup's files. `tablespaces` remaps its tablespaces to other directories."""
         settings = self._settings
         arguments = [
-            f"--set={self._backup.shown.name}",
+            f"--set={self._backup.info.name}",
             f"--pg1-path={settings.data_folder}",
             "--type=none",
             "--no-delta",
@@ -86,43 +86,43 @@ class Recovery:
         arguments += [f"--link-map=pg_wal={settings.wal_folder}"] if settings.wal_folder else []
         await self._repository.run("--repo=1", *arguments, "restore", limit_ms=LONG_TIMEOUT_MS)
 
-    async def apply_log(self, target: RestoreTarget, history: History, must_reach: int = 0) -> Recovered:
+    async def replay_wal(self, target: RestoreTarget, history: TimelineHistory, must_reach: int = 0) -> RecoveryResult:
         """Replay the archive along `history` up to the target.
 
         Without a target, reach at least the LSN `must_reach`.
         """
-        newest, _ = await self._repository.newest_file(self._backup.database, history)
+        newest, _ = await self._repository.newest_segment(self._backup.database, history)
         stop = f"name={target.name}"
         if target.time_s:
             stop = f"time={datetime.fromtimestamp(target.time_s, UTC):%Y-%m-%d %H:%M:%S.%f}+00"
         to_end = not (target.time_s or target.name)
-        said = await self._run(history.timeline, "lsn=FFFFFFFF/FFFFFFFF" if to_end else stop)
-        last_s = _time_after("last completed transaction was at log time", said)
-        if to_end and _NOT_REACHED in said and (last := re.search(r"redo done at (\S+)", said)):
-            said = await self._run(history.timeline, stop := f"lsn={last[1]}")
-        if _NOT_REACHED in said:
-            ends = f"its last commit is from {time_text(last_s)}" if last_s else "it has no commit after the backup"
+        output = await self._run(history.timeline, "lsn=FFFFFFFF/FFFFFFFF" if to_end else stop)
+        last_s = _time_after("last completed transaction was at log time", output)
+        if to_end and _NOT_REACHED in output and (last := re.search(r"redo done at (\S+)", output)):
+            output = await self._run(history.timeline, stop := f"lsn={last[1]}")
+        if _NOT_REACHED in output:
+            ends = f"its last commit is from {format_time(last_s)}" if last_s else "it has no commit after the backup"
             raise ResourceFailed(f"the archive ends before the target; {ends}; without a target, all of it is restored")
-        if _REACHED in said:  # only a stop without a new restartpoint writes the exact end LSN to the control file
-            said = await self._run(history.timeline, stop)
-        if _REACHED not in said:
-            reasons = re.findall(r"(?:FATAL|PANIC|ERROR): +(.*)", said)
-            raise ResourceFailed(f"the archive cannot be applied: {'; '.join(reasons) or said.strip()}")
-        timeline, end, file_bytes = await self._end()
+        if _REACHED in output:  # only a stop without a new restartpoint writes the exact end LSN to the control file
+            output = await self._run(history.timeline, stop)
+        if _REACHED not in output:
+            reasons = re.findall(r"(?:FATAL|PANIC|ERROR): +(.*)", output)
+            raise ResourceFailed(f"the archive cannot be applied: {'; '.join(reasons) or output.strip()}")
+        timeline, end, segment_bytes = await self._recovery_end()
         if newest:  # an ancestor timeline can continue past the branch point
-            branch = history.earlier.get(int(newest[:8], 16), 1 << 64)
-            must_reach = max(must_reach, min(begin_of(newest, file_bytes), branch - branch % file_bytes))
+            branch = history.ancestors.get(int(newest[:8], 16), 1 << 64)
+            must_reach = max(must_reach, min(segment_start_lsn(newest, segment_bytes), branch - branch % segment_bytes))
         if to_end and end < must_reach:
-            before = f"; restore to a time before {time_text(last_s)}" if last_s else ""
-            raise ResourceFailed(f"the archive has a gap at {file_of(timeline, end, file_bytes)}{before}")
-        arguments = (file_of(timeline, end, file_bytes), str(end % file_bytes), str(file_bytes))
-        cut = await self._repository.shell(CUT, self._settings.data_folder, *arguments)
+            before = f"; restore to a time before {format_time(last_s)}" if last_s else ""
+            raise ResourceFailed(f"the archive has a gap at {segment_name(timeline, end, segment_bytes)}{before}")
+        arguments = (segment_name(timeline, end, segment_bytes), str(end % segment_bytes), str(segment_bytes))
+        cut = await self._repository.shell(TRUNCATE_WAL, self._settings.data_folder, *arguments)
         if cut.exit_code != 0:
             raise ResourceFailed(f"the WAL after the target cannot be cut off: {cut.text}")
-        next_s = _time_after(r"stopping before \w+ of transaction \d+, time", said)
-        return Recovered(timeline=timeline, end=end, last_commit_s=last_s, next_commit_s=next_s)
+        next_s = _time_after(r"stopping before \w+ of transaction \d+, time", output)
+        return RecoveryResult(timeline=timeline, end_lsn=end, last_commit_s=last_s, next_commit_s=next_s)
 
-    async def read_all(self) -> None:
+    async def verify(self) -> None:
         """Start the restored database without network or archiving, and read all tables. It is unusable afterwards."""
         arguments = (str(self._programs), self._settings.data_folder, SESSION_OPTIONS, *self._options(_ISOLATED))
         end = await self._repository.shell(READ_ALL, *arguments, timeout_ms=LONG_TIMEOUT_MS, has_network=False)
@@ -130,7 +130,7 @@ class Recovery:
             raise ResourceFailed(f"the restored database cannot be read: {end.text}")
 
     def _options(self, more: Mapping[str, str]) -> list[str]:
-        given = self._settings.given
+        given = self._settings.parameters
         values = _SETTINGS | {
             "dynamic_library_path": given.get("dynamic_library_path", "$libdir"),
             "max_locks_per_transaction": given.get("max_locks_per_transaction", "64"),
@@ -142,12 +142,12 @@ class Recovery:
     async def _run(self, timeline: int, stop: str) -> str:
         """Run a server that accepts no connections until it exits. Return its last log messages."""
         settings = self._settings
-        fetch = ("/bin/sh", self._repository.starter, f"--pg1-path={settings.data_folder}", "--no-archive-async")
+        fetch = ("/bin/sh", self._repository.wrapper, f"--pg1-path={settings.data_folder}", "--no-archive-async")
         values = {
             # PostgreSQL treats a failure as the end of the archive, unless the exit status is above 125.
             "restore_command": f"{shlex.join(fetch)} archive-get %f %p || exit $(($? == 1 ? 1 : 255))",
             # A numeric timeline needs a history file, which version 1.0.0 did not add to a new repository.
-            "recovery_target_timeline": "current" if timeline == self._backup.shown.timeline else str(timeline),
+            "recovery_target_timeline": "current" if timeline == self._backup.info.timeline else str(timeline),
         }
         arguments = (*self._options(values), f"--recovery_target_{stop}")
         server = str(self._programs / "postgres")
@@ -156,14 +156,14 @@ class Recovery:
         )
         return end.output
 
-    async def _end(self) -> tuple[int, int, int]:
+    async def _recovery_end(self) -> tuple[int, int, int]:
         """Return the timeline and LSN up to which WAL was replayed, and the WAL segment size."""
         end = await self._repository.shell(CONTROL_DATA, str(self._programs), self._settings.data_folder)
         if end.exit_code != 0:
             raise ResourceFailed(f"the state of the restored database cannot be read: {end.text}")
         values = {name: value.strip() for name, _, value in (line.partition(":") for line in end.output.splitlines())}
-        timeline, place = values["Min recovery ending loc's timeline"], values["Minimum recovery ending location"]
-        return int(timeline), log_place(place), int(values["Bytes per WAL segment"])
+        timeline, lsn = values["Min recovery ending loc's timeline"], values["Minimum recovery ending location"]
+        return int(timeline), parse_lsn(lsn), int(values["Bytes per WAL segment"])
 
 
 def _time_after(pattern: str, messages: str) -> float:

@@ -14,11 +14,17 @@ from typing import Final, Literal
 from quorate.model.base import CorruptData, decode
 from quorate.model.resources.database_jobs import NO_BACKUPS
 from quorate.resources.postgresql.backup_properties import ARCHIVE_SCRIPT, PROGRAM_PATH, local_repository, split_options
-from quorate.resources.postgresql.backups.catalog import Catalog, Database, History, read_catalog, read_history
+from quorate.resources.postgresql.backups.catalog import (
+    Catalog,
+    Database,
+    TimelineHistory,
+    parse_catalog,
+    parse_history,
+)
 from quorate.resources.postgresql.backups.writer import WRITER_FILE, Writer
 from quorate.resources.postgresql.configuration import SOCKET_DIRECTORY
 from quorate.resources.postgresql.folders import Directories
-from quorate.resources.postgresql.history import file_name
+from quorate.resources.postgresql.history import history_file_name
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.own_settings import LOCAL_SESSION
 from quorate.runtime.shell_scripts import ShellScript, read_script, shell_command
@@ -28,14 +34,14 @@ from quorate.sdk.resource_type import Context, ResourceFailed
 SHORT_TIMEOUT_MS: Final = 600_000
 LONG_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
 MAX_BYTES: Final = 32 << 20
-CONFIGURATION: Final = "pgbackrest.conf"
-ARCHIVER_CONFIGURATION: Final = "pgbackrest-archive.conf"
+CONFIG_FILE: Final = "pgbackrest.conf"
+ARCHIVER_CONFIG_FILE: Final = "pgbackrest-archive.conf"
 """The archiver's configuration. It names a repository only once the primary is confirmed as the writer."""
 _OVERFLOW: Final = "pgbackrest-overflow.conf"
 """Lets pgBackRest apply `archive-push-queue-max` while the archiver is paused. It names no usable repository."""
 _DISCARD: Final = "# discard"
 _LOCATION: Final = re.compile(r"repo1?-(type|path|(sftp-)?host|\w+-(account|bucket|container|endpoint))")
-STARTER: Final = "pgbackrest"
+WRAPPER: Final = "pgbackrest"
 """The wrapper script that runs pgBackRest for this resource. Administrators can use it too."""
 SESSION_OPTIONS: Final = " ".join(
     "--{}={}".format(name, value.replace(" ", "\\ ")) for name, value in LOCAL_SESSION.items()
@@ -45,8 +51,8 @@ _DEFAULTS: Final = {"log-level-console": "warn", "log-level-stderr": "off", "log
 ARCHIVE: Final = read_script(
     __file__,
     "archive",
-    STARTER=STARTER,
-    ARCHIVER_CONFIGURATION=ARCHIVER_CONFIGURATION,
+    STARTER=WRAPPER,
+    ARCHIVER_CONFIGURATION=ARCHIVER_CONFIG_FILE,
     OVERFLOW=_OVERFLOW,
     DISCARD=_DISCARD,
     SOCKET_FOLDER=SOCKET_DIRECTORY,
@@ -68,14 +74,14 @@ class Repository:
         self._archiver: str | None = None
 
     @property
-    def starter(self) -> str:
+    def wrapper(self) -> str:
         """Return the path of the pgBackRest wrapper script."""
-        return str(self._directories.run / STARTER)
+        return str(self._directories.run / WRAPPER)
 
     @property
     def unused_passphrases(self) -> list[str]:
         """Return the repositories, such as repo1, whose passphrase pgBackRest ignores because they have no cipher."""
-        text = self._written.get(CONFIGURATION, "")
+        text = self._written.get(CONFIG_FILE, "")
         return [one for one in re.findall(r"(?m)^(repo\d+)-cipher-pass=", text) if f"{one}-cipher-type=aes" not in text]
 
     @property
@@ -93,7 +99,7 @@ class Repository:
     def _stanza(self) -> str:
         return self.options.get("stanza", "main")
 
-    def further(self) -> Iterator[Repository]:
+    def additional(self) -> Iterator[Repository]:
         """Yield the repositories after the first one, for reading only."""
         numbers = {int(found[1]) for name in self.options if (found := re.match(r"repo(\d+)-", name))}
         for number in sorted(numbers - {1}):
@@ -115,16 +121,16 @@ class Repository:
         if files != self._written:
             await before_change()
             self._written, self.settings = {}, settings
-            await self.let_archiver("wait")
+            await self.set_archiver("wait")
             await self._write(settings, files)
         self._written, self.settings = files, settings
 
-    async def let_archiver(self, action: Literal["wait", "write", "discard"]) -> None:
+    async def set_archiver(self, action: Literal["wait", "write", "discard"]) -> None:
         """Set whether the archiver waits, writes WAL segments to the repository, or discards them."""
-        text = {"wait": "", "write": self._written.get(CONFIGURATION, ""), "discard": f"{_DISCARD}\n"}[action]
+        text = {"wait": "", "write": self._written.get(CONFIG_FILE, ""), "discard": f"{_DISCARD}\n"}[action]
         if text != self._archiver:
             self._archiver = None
-            await self._write(self.settings, {ARCHIVER_CONFIGURATION: text})
+            await self._write(self.settings, {ARCHIVER_CONFIG_FILE: text})
             self._archiver = text
 
     async def _files(self, settings: Settings) -> dict[str, str]:
@@ -141,20 +147,20 @@ class Repository:
             f"pg1-port={settings.port}",
             f"pg1-socket-path={run}/{SOCKET_DIRECTORY}",
         )
-        programs = settings.program_folder or self._directories.programs  # a node without data has no bindir yet
+        programs = settings.program_folder or self._directories.bindir  # a node without data has no bindir yet
         variables = (f"PATH={programs}:{PROGRAM_PATH}", f"PGOPTIONS={SESSION_OPTIONS}")
         argv = shlex.join(("env", *variables, "pgbackrest", f"--stanza={stanza}"))
-        starter = f'exec {argv} --config="${{QUORATE_PGBACKREST:-{run}/{CONFIGURATION}}}" "$@"\n'
+        wrapper = f'exec {argv} --config="${{QUORATE_PGBACKREST:-{run}/{CONFIG_FILE}}}" "$@"\n'
         return {
-            CONFIGURATION: "\n".join(("[global]", *lines, *own, "")),
+            CONFIG_FILE: "\n".join(("[global]", *lines, *own, "")),
             _OVERFLOW: "\n".join(("[global]", "repo1-path=/dev/null", *limit, *own, "")) if limit else "",
-            STARTER: starter,
+            WRAPPER: wrapper,
             ARCHIVE_SCRIPT: ARCHIVE,
         }
 
     async def run(self, *argv: str, limit_ms: int = SHORT_TIMEOUT_MS) -> str:
         """Run a pgBackRest command, and return its output."""
-        result = await self.shell(PACKED, self.starter, *argv, timeout_ms=limit_ms)
+        result = await self.shell(PACKED, self.wrapper, *argv, timeout_ms=limit_ms)
         if result.exit_code != 0:
             before, mark, error = result.text.partition("ERROR: ")
             is_missing = not mark and "pgbackrest" in before and "No such file" in before
@@ -190,32 +196,32 @@ class Repository:
     async def catalog(self, backup: str = "") -> Catalog:
         """Return the repository's catalog. Given a backup name, return only that backup, with all details."""
         only = (f"--set={backup}",) if backup else ()
-        return read_catalog(
+        return parse_catalog(
             await self.run(f"--repo={self.number}", "--output=json", "--log-level-console=error", *only, "info")
         )
 
-    async def archived(self, database: Database, directory: str = "") -> list[str]:
+    async def list_archive(self, database: Database, directory: str = "") -> list[str]:
         """List a database's archive, or one of its subdirectories, omitting temporary files."""
         names = (await self._read("repo-ls", database, directory)).split()
         return [name for name in names if not name.endswith(".tmp")]
 
     async def timelines(self, database: Database) -> set[int]:
         """Return the timelines of which the archive has any file."""
-        names = (database.newest_file, *await self.archived(database))
+        names = (database.newest_segment, *await self.list_archive(database))
         return {int(name[:8], 16) for name in names if re.match("[0-9A-F]{8}", name)}
 
-    async def history(self, database: Database, timeline: int) -> History:
+    async def history(self, database: Database, timeline: int) -> TimelineHistory:
         """Return the history of a timeline. It has no ancestors if the archive has no file for it."""
-        return read_history(timeline, await self._text(database, file_name(timeline)) or "")
+        return parse_history(timeline, await self._text(database, history_file_name(timeline)) or "")
 
-    async def newest_file(self, database: Database, history: History) -> tuple[str, float]:
+    async def newest_segment(self, database: Database, history: TimelineHistory) -> tuple[str, float]:
         """Return the newest archived WAL segment of a timeline or its ancestors, and when it was archived."""
-        for directory in sorted(await self.archived(database), reverse=True):
+        for directory in sorted(await self.list_archive(database), reverse=True):
             if re.fullmatch("[0-9A-F]{16}", directory) and int(directory[:8], 16) in {
                 history.timeline,
-                *history.earlier,
+                *history.ancestors,
             }:
-                names = (name for name in await self.archived(database, directory) if name[24:25] == "-")
+                names = (name for name in await self.list_archive(database, directory) if name[24:25] == "-")
                 if name := max(names, default=""):
                     listed = await self._read("repo-ls", database, directory, "--output=json", f"--filter=^{name[:25]}")
                     return name[:24], max(map(float, re.findall(r'"time":(\d+)', listed)), default=0.0)
@@ -233,12 +239,12 @@ class Repository:
 
     async def put(self, name: str, text: str) -> None:
         """Write a file into the archive of the current database."""
-        result = await self.shell(PUT, self.starter, name, text)
+        result = await self.shell(PUT, self.wrapper, name, text)
         if result.exit_code != 0:
             raise ResourceFailed(f"{name} cannot be archived: {result.text}")
 
     async def _text(self, database: Database, name: str) -> str | None:
-        return await self._read("repo-get", database, name) if name in await self.archived(database) else None
+        return await self._read("repo-get", database, name) if name in await self.list_archive(database) else None
 
     async def _read(self, command: str, database: Database, name: str, *options: str) -> str:
         path = f"archive/{self._stanza}/{database.archive}/{name}".rstrip("/")

@@ -14,79 +14,79 @@ from typing import Final, TypeVar
 from quorate.files.paths import locate_file
 from quorate.model.base import encode, replace
 from quorate.model.resources.database_jobs import DatabaseJobRequest, FoundData, RestoreTarget
-from quorate.resources.postgresql.backups.catalog import Backup, History
-from quorate.resources.postgresql.backups.choice import Choice, choose
+from quorate.resources.postgresql.backups.catalog import Backup, TimelineHistory
+from quorate.resources.postgresql.backups.choice import RestorePlan, plan_restore
 from quorate.resources.postgresql.backups.jobs import cancel
 from quorate.resources.postgresql.backups.other_data import (
     WRITE_ORIGIN,
+    DataAdopter,
     Origin,
-    OtherData,
-    identity_in,
+    read_system_id,
     require_renamable,
 )
 from quorate.resources.postgresql.backups.record import BackupRecord
 from quorate.resources.postgresql.backups.recovery import Recovery
 from quorate.resources.postgresql.backups.repository import LONG_TIMEOUT_MS, Repository
-from quorate.resources.postgresql.backups.room import require_reserve, require_room
-from quorate.resources.postgresql.copies import EMPTY
-from quorate.resources.postgresql.folders import INCOMPLETE, Directories
+from quorate.resources.postgresql.backups.room import require_reserve, require_space
+from quorate.resources.postgresql.copies import EMPTY_DIRECTORIES
+from quorate.resources.postgresql.folders import INCOMPLETE_SUFFIX, Directories
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import PrimaryState
-from quorate.resources.postgresql.programs import find_programs
+from quorate.resources.postgresql.programs import find_bindir
 from quorate.runtime.tasks import start_task
 from quorate.sdk.replicated_type import ReplicaPosition
 from quorate.sdk.resource_type import ResourceFailed, ResourceProblem
 
 T = TypeVar("T")
 
-ROOM_CHECK_S: Final = 0.2
-RESTORED: Final = "restored-"
+SPACE_CHECK_INTERVAL_S: Final = 0.2
+RESTORE_SUFFIX: Final = "restored-"
 """With the job id appended, the suffix of every directory that a restore creates."""
 
 
 class Restores:
     """Runs the restores of one node. All methods raise ResourceProblem."""
 
-    def __init__(self, repository: Repository, directories: Directories, other: OtherData) -> None:
+    def __init__(self, repository: Repository, directories: Directories, other: DataAdopter) -> None:
         self._repository, self._directories, self._other = repository, directories, other
-        self._one = asyncio.Lock()
-        self._is_tidy = False
+        self._lock = asyncio.Lock()
+        self._is_clean = False
 
-    async def plan(self, record: BackupRecord, request: DatabaseJobRequest) -> Choice:
+    async def plan(self, record: BackupRecord, request: DatabaseJobRequest) -> RestorePlan:
         """Run all preflight checks for a restore, and return its plan. Change nothing."""
         settings = self._repository.settings
         if request.will_adopt:
-            await self._other.on_disk(lambda: require_renamable(Path(settings.data_folder)))
-        choice = await choose(self._repository, record, request)
-        backup = choice.backup
+            await self._other.run_io(lambda: require_renamable(Path(settings.data_folder)))
+        restore_plan = await plan_restore(self._repository, record, request)
+        backup = restore_plan.backup
         await self._recovery(settings, backup)
         own, other = (
             "stop the group and rename this directory",
             "a node without the original, which uses this directory",
         )
-        await self._other.on_disk(lambda: _require_tablespaces(settings.data_folder, backup, own))
+        await self._other.run_io(lambda: _require_tablespaces(settings.data_folder, backup, own))
         for directory in (
-            request.other_folders if choice.is_foreign else ()
+            request.other_folders if restore_plan.is_foreign else ()
         ):  # the original may have a replica on this node
-            if await self._other.on_disk(partial(identity_in, directory)) == backup.database.data:
-                await self._other.on_disk(partial(_require_tablespaces, directory, backup, other))
+            if await self._other.run_io(partial(read_system_id, directory)) == backup.database.system_id:
+                await self._other.run_io(partial(_require_tablespaces, directory, backup, other))
         directories = (_beside(settings, request.id).data_folder, *backup.tablespaces.values())
-        if not await self._other.on_disk(lambda: _unfinished(settings)):  # a restore deletes these, then rechecks
-            await self._other.on_disk(lambda: require_room(directories, backup.shown.size_bytes))
-        return choice
+        if not await self._other.run_io(lambda: _unfinished(settings)):  # a restore deletes these, then rechecks
+            await self._other.run_io(lambda: require_space(directories, backup.info.size_bytes))
+        return restore_plan
 
-    async def beside_data(
-        self, record: BackupRecord, request: DatabaseJobRequest, say: Callable[[str], None]
-    ) -> tuple[Choice, FoundData]:
+    async def restore_alongside(
+        self, record: BackupRecord, request: DatabaseJobRequest, report: Callable[[str], None]
+    ) -> tuple[RestorePlan, FoundData]:
         """Restore into new sibling directories. Those of a verification are never marked complete, and are deleted."""
-        async with self._one:
+        async with self._lock:
             settings = self._repository.settings
             await self._drop_unfinished(settings)
-            choice, there = await self.plan(record, request), _beside(settings, request.id)
-            directories = (there.data_folder, there.wal_folder, *choice.backup.tablespaces.values())
-            self._is_tidy = False
+            restore_plan, there = await self.plan(record, request), _beside(settings, request.id)
+            directories = (there.data_folder, there.wal_folder, *restore_plan.backup.tablespaces.values())
+            self._is_clean = False
             try:
-                found = await self._while_room(directories, self._fill(there, choice, request, say))
+                found = await self._run_while_space_left(directories, self._fill(there, restore_plan, request, report))
             except ResourceProblem:
                 with contextlib.suppress(ResourceProblem):
                     await self._drop_unfinished(settings)
@@ -96,50 +96,50 @@ class Restores:
                 if request.action == "verify"
                 else self._directories.mark_complete(there)
             )
-            return choice, found
+            return restore_plan, found
 
-    async def tidy(self) -> None:
+    async def clean_up(self) -> None:
         """Delete the leftovers of interrupted restores. A failover cannot wait for that."""
-        if not self._is_tidy and not self._one.locked():
-            async with self._one:
+        if not self._is_clean and not self._lock.locked():
+            async with self._lock:
                 await self._drop_unfinished(self._repository.settings)
-                self._is_tidy = True
+                self._is_clean = True
 
-    async def _while_room(self, directories: tuple[str, ...], work: Coroutine[object, object, T]) -> T:
+    async def _run_while_space_left(self, directories: tuple[str, ...], work: Coroutine[object, object, T]) -> T:
         task = start_task(work, "restore", raises=ResourceProblem)
         try:
-            while not (await asyncio.wait({task}, timeout=ROOM_CHECK_S))[0]:
-                await self._other.on_disk(lambda: require_reserve(directories))
+            while not (await asyncio.wait({task}, timeout=SPACE_CHECK_INTERVAL_S))[0]:
+                await self._other.run_io(lambda: require_reserve(directories))
             return task.result()
         finally:
             await cancel(task)
 
     async def _fill(
-        self, there: Settings, choice: Choice, request: DatabaseJobRequest, say: Callable[[str], None]
+        self, there: Settings, restore_plan: RestorePlan, request: DatabaseJobRequest, report: Callable[[str], None]
     ) -> FoundData:
-        backup = choice.backup
+        backup = restore_plan.backup
         tablespaces = {
-            number: f"{re.sub(f'/{RESTORED}[^/]*$', '', directory)}/{RESTORED}{request.id}"
+            number: f"{re.sub(f'/{RESTORE_SUFFIX}[^/]*$', '', directory)}/{RESTORE_SUFFIX}{request.id}"
             for number, directory in backup.tablespaces.items()
         }
         recovery = await self._recovery(there, backup)
-        if await self._other.on_disk(Path(there.data_folder).exists):
+        if await self._other.run_io(Path(there.data_folder).exists):
             raise ResourceFailed(f"{there.data_folder} exists already")
         await self._directories.mark_incomplete(there, tablespaces.values())
-        say(f"restoring backup {backup.shown.name}")
+        report(f"restoring backup {backup.info.name}")
         await recovery.restore_files(tablespaces)
-        say("applying the archive")
-        must_reach = 0 if choice.is_previous_database else request.must_reach or 0
-        done = await recovery.apply_log(request.target, choice.history, must_reach)
+        report("applying the archive")
+        must_reach = 0 if restore_plan.is_previous_database else request.must_reach or 0
+        done = await recovery.replay_wal(request.target, restore_plan.history, must_reach)
         if request.action == "verify":
-            say("reading all tables")
-            await recovery.read_all()
+            report("reading all tables")
+            await recovery.verify()
         else:
-            await self._write_origin(there.data_folder, choice.history.timeline)
+            await self._write_origin(there.data_folder, restore_plan.history.timeline)
         return FoundData(
             folder=there.data_folder,
-            version=backup.shown.version,
-            backup=backup.shown.name,
+            version=backup.info.version,
+            backup=backup.info.name,
             last_commit_s=done.last_commit_s,
             next_commit_s=done.next_commit_s,
         )
@@ -154,54 +154,57 @@ class Restores:
             raise ResourceFailed(f"{directory} cannot be written: {result.text}")
 
     async def seed_replica(
-        self, record: BackupRecord, primary: PrimaryState, *, only_present_timeline: bool
+        self, record: BackupRecord, primary: PrimaryState, *, only_current_timeline: bool
     ) -> ReplicaPosition:
         """Restore a primary's newest backup into the empty data directory. Return the position that was reached."""
         catalog = await self._repository.catalog()
         writer = await self._repository.writer(catalog)
         if writer is None or writer.id != record.writer or writer.foreign_timeline:
             raise ResourceFailed("the repository may have the WAL of another instance of the database")
-        history = History(primary.generation, {} if only_present_timeline else primary.earlier)
-        fitting = [one for one in catalog.backups if one.database.data == primary.data and history.contains(one)]
+        history = TimelineHistory(primary.generation, {} if only_current_timeline else primary.ancestors)
+        fitting = [
+            one for one in catalog.backups if one.database.system_id == primary.system_id and history.contains(one)
+        ]
         if not fitting:
             raise ResourceFailed("the repository has no backup of the primary's data yet")
         recovery = await self._recovery(self._repository.settings, fitting[-1])
         await recovery.restore_files({})
-        done = await recovery.apply_log(RestoreTarget(), history)
-        return ReplicaPosition(primary.data, (done.timeline, done.end))
+        done = await recovery.replay_wal(RestoreTarget(), history)
+        return ReplicaPosition(primary.system_id, (done.timeline, done.end_lsn))
 
     async def _recovery(self, settings: Settings, backup: Backup) -> Recovery:
-        named = replace(settings, data_folder=f"backup {backup.shown.name}")  # for the error message
-        programs = await self._other.on_disk(lambda: find_programs(named, backup.shown.version))
+        named = replace(settings, data_folder=f"backup {backup.info.name}")  # for the error message
+        programs = await self._other.run_io(lambda: find_bindir(named, backup.info.version))
         return Recovery(self._repository, settings, programs, backup)
 
     async def _drop_unfinished(self, settings: Settings) -> None:
         """Delete the leftovers of failed or interrupted restores."""
-        for job in await self._other.on_disk(lambda: _unfinished(settings)):
+        for job in await self._other.run_io(lambda: _unfinished(settings)):
             there = _beside(settings, job)
             # WAL replay may have linked a tablespace that another data directory uses.
             directories = [
                 directory
                 for directory in await self._directories.mark_incomplete(there)
-                if directory.endswith(RESTORED + job)
+                if directory.endswith(RESTORE_SUFFIX + job)
             ]
-            await self._repository.shell(EMPTY, *directories, timeout_ms=LONG_TIMEOUT_MS)
-            await self._other.on_disk(partial(_remove_empty, directories))
+            await self._repository.shell(EMPTY_DIRECTORIES, *directories, timeout_ms=LONG_TIMEOUT_MS)
+            await self._other.run_io(partial(_remove_empty, directories))
             await self._directories.mark_complete(there)
 
 
 def _unfinished(settings: Settings) -> list[str]:
     """Return the ids of the jobs whose directories are incomplete."""
     data = Path(settings.data_folder)
-    begin = f"{data.name}.{RESTORED}"
+    begin = f"{data.name}.{RESTORE_SUFFIX}"
     return [
-        note.name.removeprefix(begin).removesuffix(INCOMPLETE) for note in data.parent.glob(f"{begin}*{INCOMPLETE}")
+        note.name.removeprefix(begin).removesuffix(INCOMPLETE_SUFFIX)
+        for note in data.parent.glob(f"{begin}*{INCOMPLETE_SUFFIX}")
     ]
 
 
 def _beside(settings: Settings, job: str) -> Settings:
     data, log = (
-        directory and f"{directory}.{RESTORED}{job}" for directory in (settings.data_folder, settings.wal_folder)
+        directory and f"{directory}.{RESTORE_SUFFIX}{job}" for directory in (settings.data_folder, settings.wal_folder)
     )
     return replace(settings, data_folder=data, wal_folder=log)
 
@@ -212,13 +215,13 @@ def _remove_empty(directories: list[str]) -> None:
             os.rmdir(place.name, dir_fd=place.directory)
 
 
-def _require_tablespaces(directory: str, backup: Backup, way_out: str) -> None:
+def _require_tablespaces(directory: str, backup: Backup, remedy: str) -> None:
     """Reject a restore whose WAL could create a tablespace that already exists, and so overwrite other data."""
     data = Path(directory)
     for link in sorted(data.parent.glob(f"{data.name}*/pg_tblspc/*")):
         is_beside = link.parents[1] == data or link.parents[1].name.startswith(f"{data.name}.")
         if is_beside and link.is_symlink() and link.exists() and link.name not in map(str, backup.tablespaces):
             raise ResourceFailed(
-                f"backup {backup.shown.name} lacks the tablespace in {link.readlink()}, and its archive would "
-                f"overwrite it; choose a later backup, or {way_out}"
+                f"backup {backup.info.name} lacks the tablespace in {link.readlink()}, and its archive would "
+                f"overwrite it; choose a later backup, or {remedy}"
             )

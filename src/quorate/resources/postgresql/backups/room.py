@@ -23,7 +23,7 @@ def _spare_bytes(directories: Iterable[str]) -> dict[Path, int]:
     return {place: disk.free - min(disk.total // 20, MAX_RESERVE_BYTES) for place, disk in disks.items()}
 
 
-def require_room(directories: Iterable[str], size_bytes: int) -> None:
+def require_space(directories: Iterable[str], size_bytes: int) -> None:
     """Raise ResourceFailed unless a database of this size fits into these directories."""
     spare = _spare_bytes(directories)
     if (free := max(0, sum(spare.values()))) < (needed := size_bytes * 11 // 10):

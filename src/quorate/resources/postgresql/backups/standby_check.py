@@ -10,7 +10,7 @@ from quorate.resources.postgresql.backups.writer import lacks_backup
 from quorate.runtime.clock import running_time_s
 from quorate.sdk.resource_type import ResourceProblem
 
-REPEAT_S: Final = 300.0
+CHECK_INTERVAL_S: Final = 300.0
 
 
 class StandbyCheck:
@@ -19,21 +19,21 @@ class StandbyCheck:
     def __init__(self, repository: Repository) -> None:
         self.problem = ""
         self._repository = repository
-        self._proved: BackupRecord | None = None
+        self._verified: BackupRecord | None = None
         self._has_failed = False
         self._due_s = 0.0
 
-    async def look(self, record: BackupRecord) -> None:
+    async def run(self, record: BackupRecord) -> None:
         """Check the repository if a check is due.
 
         Only a second failure counts, because the primary may be changing it.
         """
-        if record == self._proved and running_time_s() < self._due_s:
+        if record == self._verified and running_time_s() < self._due_s:
             return
         fault = await self._fault(record) if record.timeline and not record.only_reads else ""
         self.problem = fault if self._has_failed else ""
-        self._proved, self._has_failed = None if fault else record, bool(fault)
-        self._due_s = running_time_s() + REPEAT_S
+        self._verified, self._has_failed = None if fault else record, bool(fault)
+        self._due_s = running_time_s() + CHECK_INTERVAL_S
 
     async def _fault(self, record: BackupRecord) -> str:
         try:

@@ -12,7 +12,7 @@ from quorate.resources.postgresql.backups.record import BackupRecord
 
 WRITER_FILE: Final = "quorate.writer"
 """The file in the archive that holds the `Writer`."""
-TAKE: Final = "`quorate postgresql take-repository GROUP`"
+TAKE_COMMAND: Final = "`quorate postgresql take-repository GROUP`"
 
 
 class Writer(Value, frozen=True, kw_only=True):
@@ -29,34 +29,34 @@ class Writer(Value, frozen=True, kw_only=True):
     foreign_backups: tuple[str, ...] = ()
 
 
-def name_of(writer: Writer | None) -> str:
+def writer_name(writer: Writer | None) -> str:
     """Return the writer's name for messages."""
     return printable_text(writer.name)[:100] if writer is not None else "perhaps another resource"
 
 
-def is_own_database(catalog: Catalog, data: str, origin: Origin) -> bool:
+def is_own_database(catalog: Catalog, system_id: str, origin: Origin) -> bool:
     """Return True if the stanza is new, or belongs to this database or to one that it has replaced."""
-    return not catalog.databases or catalog.databases[-1].data in {data, *origin.given_up}
+    return not catalog.databases or catalog.databases[-1].system_id in {system_id, *origin.given_up}
 
 
-def access(
-    record: BackupRecord, writer: Writer | None, catalog: Catalog, data: str, origin: Origin
+def repository_access(
+    record: BackupRecord, writer: Writer | None, catalog: Catalog, system_id: str, origin: Origin
 ) -> Literal["write", "read", "missing"]:
     """Return a primary's access to a repository. `missing` means that it is not the one the cluster has recorded."""
-    known = {one.data for one in catalog.databases}
-    if not is_own_database(catalog, data, origin) or (writer is not None and not writer.id):
+    known = {one.system_id for one in catalog.databases}
+    if not is_own_database(catalog, system_id, origin) or (writer is not None and not writer.id):
         # A reader discards its WAL. So a writer becomes a reader only if another resource has taken over this database.
-        is_taken = data in known and writer is not None and writer.id not in {"", record.writer}
+        is_taken = system_id in known and writer is not None and writer.id not in {"", record.writer}
         return "missing" if record.timeline and not record.only_reads and not is_taken else "read"
     if writer is not None:
         return "write" if writer.id == record.writer else "read"
     if record.only_reads:
         return "read"
     if record.timeline:
-        return "write" if any(one.shown.name == record.backup for one in catalog.backups) else "missing"
+        return "write" if any(one.info.name == record.backup for one in catalog.backups) else "missing"
     # Version 1.0.0 recorded no writer. A resource that started with adopted data got them from the repository.
     began_here = origin == Origin() or (bool(origin.given_up) and known.issuperset(origin.given_up))
-    is_used = bool(catalog.backups) or any(one.newest_file for one in catalog.databases)  # repo2 gets only WAL
+    is_used = bool(catalog.backups) or any(one.newest_segment for one in catalog.databases)  # repo2 gets only WAL
     return "read" if is_used and not began_here else "write"
 
 
@@ -65,19 +65,19 @@ def is_reader(record: BackupRecord, writer: Writer | None) -> bool:
     return writer.id != record.writer if writer is not None else record.only_reads
 
 
-def last_timeline(record: BackupRecord, writer: Writer | None, of_cluster: int) -> int:
+def last_timeline(record: BackupRecord, writer: Writer | None, cluster_timeline: int) -> int:
     """Return the highest timeline that a restore may follow by default, or 0 if it is unknown.
 
-    `of_cluster` is the replicas' timeline. It is ahead of the records if the primary runs version 1.0.0.
+    `cluster_timeline` is the replicas' timeline. It is ahead of the records if the primary runs version 1.0.0.
     """
     recorded = writer.timeline if writer is not None else 0
     if is_reader(record, writer):
         return record.timeline or recorded
     if writer is not None and writer.foreign_timeline:
         return recorded
-    return max(record.timeline, recorded, of_cluster)
+    return max(record.timeline, recorded, cluster_timeline)
 
 
 def lacks_backup(record: BackupRecord, catalog: Catalog) -> bool:
     """Return True if the repository has neither the newest backup that the cluster has recorded nor a later one."""
-    return bool(record.backup) and all(one.shown.ended_s < record.backup_s for one in catalog.backups)
+    return bool(record.backup) and all(one.info.ended_s < record.backup_s for one in catalog.backups)
