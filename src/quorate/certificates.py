@@ -48,7 +48,7 @@ def load_library() -> None:
     importlib.import_module("cryptography.x509")
 
 
-def read_certificate(content: bytes) -> Certificate:
+def parse_certificate(content: bytes) -> Certificate:
     """Parse a DER certificate without verifying its signature. Raises ValueError if it is malformed."""
     import hashlib
 

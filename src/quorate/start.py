@@ -23,7 +23,7 @@ PATHS = {
 RESPONSE_TIMEOUT_S = 5.0
 """Timeout in seconds for the daemon's response. After it, the full CLI retries with a longer one."""
 
-NEW_OBJECTS = 100_000
+GC_THRESHOLD = 100_000
 """Garbage-collection threshold. It exceeds the number of objects that importing a command creates."""
 
 _OTHER_ENDPOINT = ("QUORATE_ENDPOINT", "QUORATE_PROFILE")
@@ -47,7 +47,7 @@ def main() -> None:
         sys.exit(0)
     import gc
 
-    gc.set_threshold(NEW_OBJECTS)
+    gc.set_threshold(GC_THRESHOLD)
     from quorate.cli.main import main as command_line
 
     try:

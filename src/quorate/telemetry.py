@@ -14,34 +14,34 @@ from typing import Final, get_args
 from quorate.model.base import MutableState, field
 from quorate.model.incident import IncidentCause, PhaseDurations
 
-LIMITS_S: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0, 300.0)
+BUCKETS_S: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0, 300.0)
 """Upper bounds of the histogram buckets, in seconds."""
 PERIOD_S: Final = 60.0
-"""Minimum seconds for which `Lowest` remembers a value, so that every scrape sees it."""
+"""Minimum seconds for which `RollingMinimum` remembers a value, so that every scrape sees it."""
 
 
-class Durations:
-    """A histogram of durations, with the buckets `LIMITS_S`."""
+class DurationHistogram:
+    """A histogram of durations, with the buckets `BUCKETS_S`."""
 
     def __init__(self) -> None:
-        self.counts = [0] * (len(LIMITS_S) + 1)
+        self.counts = [0] * (len(BUCKETS_S) + 1)
         """The count in each bucket. The last one is unbounded."""
         self.total_s = 0.0
 
     def add(self, duration_s: float) -> None:
         """Count one duration, in seconds."""
-        self.counts[bisect_left(LIMITS_S, duration_s)] += 1
+        self.counts[bisect_left(BUCKETS_S, duration_s)] += 1
         self.total_s += duration_s
 
 
-class Lowest:
+class RollingMinimum:
     """The minimum over the last one to two minutes, provided that values keep arriving."""
 
     def __init__(self) -> None:
         self._current = self._previous = math.inf
         self._period_ends_at = 0.0
 
-    def note(self, value: float, now_s: float) -> None:
+    def observe(self, value: float, now_s: float) -> None:
         """Record a value. `now_s` must come from a monotonic clock."""
         if now_s >= self._period_ends_at:
             self._previous, self._current = self._current, value
@@ -58,19 +58,23 @@ class Lowest:
 class Measurements(MutableState):
     """This node's metrics since its daemon started."""
 
-    store_latency: dict[str, Durations] = field(default_factory=lambda: {"read": Durations(), "write": Durations()})
+    store_latency: dict[str, DurationHistogram] = field(
+        default_factory=lambda: {"read": DurationHistogram(), "write": DurationHistogram()}
+    )
     """Latency of cluster database requests."""
     failovers: dict[IncidentCause, int] = field(default_factory=lambda: dict.fromkeys(get_args(IncidentCause), 0))
     """The number of groups that failed over, in the incidents that this node has recorded."""
-    phases: dict[str, Durations] = field(
-        default_factory=lambda: {name.removesuffix("_ms"): Durations() for name in PhaseDurations.__struct_fields__}
+    phases: dict[str, DurationHistogram] = field(
+        default_factory=lambda: {
+            name.removesuffix("_ms"): DurationHistogram() for name in PhaseDurations.__struct_fields__
+        }
     )
     """The duration of each phase, in the incidents that this node has recorded."""
     moves: int = 0
     """The number of groups moved on request, in the records that this node has written."""
     restarts: Counter[str] = field(default_factory=Counter)
     """How often this node has started each resource again after a failure, by the id of the resource."""
-    lease_left_s: Lowest = field(default_factory=Lowest)
+    lease_left_s: RollingMinimum = field(default_factory=RollingMinimum)
     """The shortest time, in seconds, for which the lease of this node was still valid."""
 
     def count_failovers(self, cause: IncidentCause, groups: int, durations: PhaseDurations) -> None:

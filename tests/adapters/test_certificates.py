@@ -8,7 +8,7 @@ import ssl
 import pytest
 
 from quorate.adapters import pki
-from quorate.certificates import read_certificate
+from quorate.certificates import parse_certificate
 
 
 def signed_for(*places: str, common_name: str = "node1") -> bytes:
@@ -20,20 +20,20 @@ def signed_for(*places: str, common_name: str = "node1") -> bytes:
 def test_public_key_and_expiry_are_those_that_were_signed() -> None:
     request = pki.create_csr(pki.generate_key(), "anna")
     certificate = pki.sign_user(pki.create_ca("authority"), request, "anna", 2_000_000_000)
-    read = read_certificate(ssl.PEM_cert_to_DER_cert(certificate.decode()))
+    read = parse_certificate(ssl.PEM_cert_to_DER_cert(certificate.decode()))
     assert read.key_hash == pki.csr_key_hash(request)
     assert read.period[1] == "2033-05-18T03:33:20Z"
 
 
 def test_certificate_is_valid_only_for_its_own_addresses_and_names() -> None:
-    read = read_certificate(signed_for("192.0.2.1", "2001:db8::1", "DB.example.org", "*.web.example.org"))
+    read = parse_certificate(signed_for("192.0.2.1", "2001:db8::1", "DB.example.org", "*.web.example.org"))
     assert all(map(read.is_valid_for, ("192.0.2.1", "2001:db8:0::1", "db.example.org", "a.web.example.org")))
     assert not any(map(read.is_valid_for, ("192.0.2.2", "example.org", "web.example.org", "a.b.web.example.org")))
 
 
 def test_certificate_with_further_bytes_is_refused() -> None:
     with pytest.raises(ValueError, match="not a valid certificate"):
-        read_certificate(signed_for("node1") + b"more")
+        parse_certificate(signed_for("node1") + b"more")
 
 
 @pytest.mark.filterwarnings("ignore::cryptography.utils.CryptographyDeprecationWarning")
@@ -44,7 +44,7 @@ def test_damaged_certificate_causes_no_error_except_a_refusal() -> None:
         changed = bytearray(content)
         changed[chance.randrange(len(content))] = chance.randrange(256)
         try:
-            read_certificate(bytes(changed))
+            parse_certificate(bytes(changed))
         except ValueError:
             refused += 1
     assert refused > 200

@@ -26,7 +26,7 @@ from quorate.control.execution.access import Caller, Role
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.resources.ocf import metadata
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.threads import charged, in_thread
+from quorate.runtime.threads import in_thread, with_cpu_accounting
 
 LONGEST_STEP_S = 0.06
 METADATA = '<resource-agent name="app"><parameters/><actions/></resource-agent>'
@@ -146,7 +146,7 @@ async def test_no_request_of_a_viewer_keeps_the_event_loop_of_a_large_cluster_bu
 ) -> None:
     """The list of properties took 110 ms of processor time, and a flood of it cost a node its lease."""
     steps_s: list[float] = []
-    monkeypatch.setattr(caller_limits, "charged", lambda work, _: charged(work, steps_s.append))
+    monkeypatch.setattr(caller_limits, "with_cpu_accounting", lambda work, _: with_cpu_accounting(work, steps_s.append))
     async with rest.local() as root:
         for first in range(0, 400, 50):
             changes: list[object] = []

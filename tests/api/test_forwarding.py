@@ -16,7 +16,7 @@ from quorate.adapters.etcd import peers
 from quorate.api.app import NODE_QUERY_TIMEOUT_S
 from quorate.api.forwarding import CONNECT_TIMEOUT_S, MAX_RESPONSE_BYTES, CertificateFiles, Forwarder
 from quorate.api.listeners.identity import TlsPaths, server_context
-from quorate.certificates import read_certificate
+from quorate.certificates import parse_certificate
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.core.authority.timings import PROFILES
 from quorate.core.network.paths import PathState
@@ -54,7 +54,7 @@ async def node2(
     server = await asyncio.start_server(serve, addresses[0], 0, ssl=server_context(tls))
     port = server.sockets[0].getsockname()[1]
     other = await asyncio.start_server(serve, addresses[1], port, ssl=server_context(tls))
-    key = read_certificate(ssl.PEM_cert_to_DER_cert((FilePaths(directory).pki / key_names.NODE).read_text())).key_hash
+    key = parse_certificate(ssl.PEM_cert_to_DER_cert((FilePaths(directory).pki / key_names.NODE).read_text())).key_hash
     async with server, other:
         yield replace(node_spec(2), api_port=port, public_key=key), (tls.certificate, tls.key), asked
 

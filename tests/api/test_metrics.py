@@ -52,7 +52,7 @@ async def rest(tmp_path: Path) -> AsyncIterator[Rest]:
         await world.put((keys.BACKUP, BackupStatus(at_s=world.now_s - 60)))
         world.path_states = (PathState(2, "a", True, 9, 300, expected=64, missing=16),)
         world.measurements.count_failovers("node_lost", 3, PhaseDurations(detect_ms=600, start_ms=40))
-        world.measurements.lease_left_s.note(0.4, boot_time_s())
+        world.measurements.lease_left_s.observe(0.4, boot_time_s())
         world.measurements.restarts[next(iter(world.view.resources_of[world.group_id("mail")]))] += 2
         yield made
 

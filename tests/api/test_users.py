@@ -27,7 +27,7 @@ from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.listeners.identity import MAX_CONNECTIONS_PER_USER, TlsPaths
 from quorate.api.listeners.server import ApiServer
-from quorate.certificates import read_certificate
+from quorate.certificates import parse_certificate
 from quorate.client import NoConnection, open_cluster
 from quorate.control.cluster.users import MAX_CERTIFICATES
 from quorate.files import key_names
@@ -240,7 +240,7 @@ async def test_command_over_the_network_renews_a_certificate_that_expires_soon(
     assert (await asyncio.to_thread(fetch)).name == "ann"
     renewed = load_contexts()["alpha"]
     before, after = (
-        read_certificate(ssl.PEM_cert_to_DER_cert(one)).expires_at for one in (certificate, renewed.certificate)
+        parse_certificate(ssl.PEM_cert_to_DER_cert(one)).expires_at for one in (certificate, renewed.certificate)
     )
     assert (after - before).days > 300
     assert renewed.certificate == (directory / "client.pem").read_text()

@@ -105,7 +105,11 @@ def test_second_node_takes_over_if_the_first_one_is_lost_or_silent(
 
     def hasty_with_first(request: Request, url: str) -> HttpRequest:
         made = usual(request, url)
-        return dataclasses.replace(made, connect_s=0.2, silence_s=0.2) if f":{nodes.first.port}" in url else made
+        return (
+            dataclasses.replace(made, connect_timeout_s=0.2, read_timeout_s=0.2)
+            if f":{nodes.first.port}" in url
+            else made
+        )
 
     with open_cluster("alpha") as cluster:
         nodes.call(nodes.first.cut)

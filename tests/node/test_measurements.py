@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from quorate.telemetry import PERIOD_S, Lowest
+from quorate.telemetry import PERIOD_S, RollingMinimum
 
 
 def test_lowest_value_is_remembered_for_at_least_a_minute_and_at_most_two() -> None:
-    lowest = Lowest()
+    lowest = RollingMinimum()
     assert lowest.value is None
     for now_s, value, expected in (
         (0.0, 5, 5),
@@ -15,5 +15,5 @@ def test_lowest_value_is_remembered_for_at_least_a_minute_and_at_most_two() -> N
         (3 * PERIOD_S, 8, 7),
         (4 * PERIOD_S, 9, 8),
     ):
-        lowest.note(value, now_s)
+        lowest.observe(value, now_s)
         assert lowest.value == expected, now_s

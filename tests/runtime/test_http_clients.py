@@ -50,7 +50,7 @@ def send(request: pytest.FixtureRequest) -> Send:
 
 
 def get(server: UnfriendlyServer, timeout_s: float = 600.0, *, cuts: bool = False) -> HttpRequest:
-    return HttpRequest("GET", f"http://{server.address}/", timeout_s=timeout_s, max_bytes=2000, cuts=cuts)
+    return HttpRequest("GET", f"http://{server.address}/", timeout_s=timeout_s, max_bytes=2000, truncate=cuts)
 
 
 @pytest.mark.slow
@@ -58,7 +58,7 @@ def get(server: UnfriendlyServer, timeout_s: float = 600.0, *, cuts: bool = Fals
 async def test_answer_that_drips_ends_at_the_limit_of_the_whole_request(send: Send, start: bytes) -> None:
     with UnfriendlyServer(lambda: dripping(start)) as server, pytest.raises(NoResponse) as raised:
         await send(get(server, 0.3))
-    assert raised.value.is_late
+    assert raised.value.timed_out
 
 
 async def test_answer_without_end_is_refused_or_cut(send: Send) -> None:
@@ -166,7 +166,7 @@ async def test_head_without_end_is_refused(send: Send, part: bytes) -> None:
         pytest.raises(NoResponse) as raised,
     ):
         await send(get(server))
-    assert not raised.value.is_late
+    assert not raised.value.timed_out
 
 
 async def test_header_cannot_add_lines_to_a_request(send: Send) -> None:

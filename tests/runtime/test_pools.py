@@ -7,8 +7,8 @@ import threading
 
 import pytest
 
-from quorate.runtime.disk_work import DiskWork
-from quorate.runtime.threads import Abandoned, Pool, belonging_to, in_thread, stop_if_abandoned
+from quorate.runtime.disk_work import DiskExecutor
+from quorate.runtime.threads import Abandoned, Pool, in_thread, stop_if_abandoned, use_pool
 
 
 async def turns() -> None:
@@ -17,13 +17,13 @@ async def turns() -> None:
 
 
 def start(pool: Pool | None, release: threading.Event) -> asyncio.Task[bool]:
-    with belonging_to(pool):
+    with use_pool(pool):
         return asyncio.create_task(in_thread(release.wait))
 
 
 async def test_full_pool_delays_its_own_tasks_and_those_of_the_pools_within_it_but_no_others() -> None:
     outer, release, before = Pool(3), threading.Event(), set(threading.enumerate())
-    first, second = Pool(2, within=outer), Pool(2, within=outer)
+    first, second = Pool(2, parent=outer), Pool(2, parent=outer)
     hanging = [start(first, release) for _ in range(5)]
     await turns()
     assert len(set(threading.enumerate()) - before) == 2  # threads of former tests may end meanwhile
@@ -44,7 +44,7 @@ async def test_abandoned_work_keeps_its_place_until_it_has_ended() -> None:
             stop_if_abandoned()
         stopped.append(True)
 
-    with belonging_to(pool):
+    with use_pool(pool):
         abandoned = asyncio.create_task(in_thread(work))
         await turns()
         abandoned.cancel()
@@ -58,7 +58,7 @@ async def test_abandoned_work_keeps_its_place_until_it_has_ended() -> None:
 async def test_work_on_a_disk_that_has_just_ended_does_not_hide_a_cancellation(rounds: int) -> None:
     """Otherwise the task would go on, and the service would wait for it when it stops."""
     before = set(threading.enumerate())
-    task = asyncio.create_task(DiskWork("the disk", 100).run(int))
+    task = asyncio.create_task(DiskExecutor("the disk", 100).run(int))
     await asyncio.sleep(0)
     for thread in set(threading.enumerate()) - before:
         thread.join()
@@ -70,7 +70,7 @@ async def test_work_on_a_disk_that_has_just_ended_does_not_hide_a_cancellation(r
 
 
 async def test_error_of_the_work_frees_its_place() -> None:
-    with belonging_to(Pool(1)):
+    with use_pool(Pool(1)):
         for _ in range(2):
             with pytest.raises(ZeroDivisionError):
                 await in_thread(divmod, 1, 0)

@@ -20,7 +20,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load, password_problem
 from quorate.runtime import process_setup
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.process_setup import NICE, can_raise_priority, raise_priority, use_for_object_stores
+from quorate.runtime.process_setup import NICE, can_raise_priority, export_proxy, raise_priority
 from quorate.runtime.proxy import STANDARD_VARIABLES, URL_VARIABLE, Proxy
 from quorate.runtime.threads import in_thread
 
@@ -121,9 +121,9 @@ def test_priority_rises_exactly_if_the_check_says_that_it_can() -> None:
 def test_a_command_reaches_object_stores_through_the_proxy_of_the_node(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in STANDARD_VARIABLES:
         monkeypatch.setenv(name, "http://shell.example:1")
-    use_for_object_stores(Proxy())
+    export_proxy(Proxy())
     assert getproxies()["https"] == "http://shell.example:1"
-    use_for_object_stores(Proxy("http://node.example:2"))
+    export_proxy(Proxy("http://node.example:2"))
     assert getproxies()["https"] == "http://node.example:2"
     assert "169.254.169.254" in getproxies()["no"]
 

@@ -8,12 +8,12 @@ from collections.abc import Callable
 import pytest
 
 from quorate.runtime import tasks
-from quorate.runtime.tasks import REMEMBERED_S, Supervisor, first_of, start_task
+from quorate.runtime.tasks import FAILURE_TTL_S, Supervisor, first_of, start_task
 
 
 @pytest.fixture(autouse=True)
 def short_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(tasks, "FIRST_PAUSE_S", 0.001)
+    monkeypatch.setattr(tasks, "MIN_BACKOFF_S", 0.001)
 
 
 async def fail(error: Exception) -> None:
@@ -40,7 +40,7 @@ async def test_supervised_work_starts_again_and_its_error_is_remembered_for_a_wh
     await supervisor.run("reports", work)
     assert (errors, supervisor.failures()) == ([], {"reports": "LookupError"})
     assert hidden_faults().count("the task 'reports' has failed") == 2
-    now_s = REMEMBERED_S
+    now_s = FAILURE_TTL_S
     assert supervisor.failures() == {}
 
 

@@ -21,7 +21,7 @@ from quorate.model.topology import InterfaceState, NetworkState
 from quorate.node.config.settings import RANGES, Settings
 from quorate.node.sentinel.processor_groups import NODE_WEIGHT
 from quorate.runtime.own_programs import RESTART_STATUS
-from quorate.runtime.process_setup import NICE, OUT_OF_MEMORY_SCORE
+from quorate.runtime.process_setup import NICE, OOM_SCORE_ADJ
 from quorate.schema.checks import ShownCheckState
 from quorate.schema.objects import NodeState
 from quorate.schema.resources import RunState
@@ -173,7 +173,7 @@ def test_systemd_unit_gives_a_witness_host_the_priority_that_nodes_have() -> Non
     found = dict(re.findall(r"^(Nice|OOMScoreAdjust|CPUWeight)=(.+)$", WITNESS_UNIT.read_text(), re.MULTILINE))
     assert {name: int(value) for name, value in found.items()} == {
         "Nice": NICE,
-        "OOMScoreAdjust": OUT_OF_MEMORY_SCORE,
+        "OOMScoreAdjust": OOM_SCORE_ADJ,
         "CPUWeight": NODE_WEIGHT,
     }
 

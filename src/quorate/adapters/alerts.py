@@ -27,7 +27,7 @@ from quorate.runtime.overriding import override
 from quorate.runtime.process_setup import fixed_environment
 from quorate.runtime.proxy import Proxy
 from quorate.runtime.threads import in_thread, stop_if_abandoned
-from quorate.runtime.tls_socket import without_leak
+from quorate.runtime.tls_socket import patch_socket_leak
 
 if TYPE_CHECKING:
     from typing_extensions import Buffer
@@ -77,7 +77,7 @@ def _send_mail(receiver: AlertReceiver, secrets: Mapping[str, str], message: Ale
     mail["Auto-Submitted"] = "auto-generated"
     lines = (message.what, f"What to do: {message.next_step}" if message.next_step else "", f"Time: {message.at}")
     mail.set_content("\n\n".join((*filter(None, lines), f"Cluster {message.cluster}, alert {message.id}")))
-    tls = without_leak(ssl.create_default_context())
+    tls = patch_socket_leak(ssl.create_default_context())
     has_tls, deadline_s = port == smtplib.SMTP_SSL_PORT, boot_time_s() + TIMEOUT_S
 
     class LimitedServer(smtplib.SMTP_SSL if has_tls else smtplib.SMTP):  # type: ignore[misc]
@@ -139,12 +139,14 @@ async def _call_webhook(receiver: AlertReceiver, secrets: Mapping[str, str], mes
     if token := secrets.get("token"):
         headers["authorization"] = f"Bearer {token}"
     url, body = secrets.get("url") or receiver.target, encode(message)
-    request = HttpRequest("POST", url, timeout_s=TIMEOUT_S, max_bytes=MAX_BYTES, cuts=True, headers=headers, body=body)
+    request = HttpRequest(
+        "POST", url, timeout_s=TIMEOUT_S, max_bytes=MAX_BYTES, truncate=True, headers=headers, body=body
+    )
     try:
-        async with contextlib.aclosing(HttpClient(tls=True, proxy=Proxy.of_node().url_for(url))) as http:
+        async with contextlib.aclosing(HttpClient(tls=True, proxy=Proxy.from_environment().url_for(url))) as http:
             response = await http.send(request)
     except NoResponse as problem:
-        return f"no response within {TIMEOUT_S:g} s" if problem.is_late else _sanitize(str(problem), secrets)
+        return f"no response within {TIMEOUT_S:g} s" if problem.timed_out else _sanitize(str(problem), secrets)
     if 200 <= response.status < 300:
         return ""
     text = complete_lines(response.content, MAX_BYTES)
@@ -166,7 +168,7 @@ async def _run_command(receiver: AlertReceiver, message: AlertMessage) -> str:
             max_bytes=MAX_BYTES,
             keep_tail=True,
             input=encode(message),
-            environment=fixed_environment(account) | Proxy.of_node().for_programs(),
+            environment=fixed_environment(account) | Proxy.from_environment().for_programs(),
             directory="/",
             user=account,
             linger_s=TIMEOUT_S,  # a script can leave the sending to a program in the background

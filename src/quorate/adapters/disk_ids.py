@@ -21,7 +21,7 @@ def read_tag(device: str, tag: str) -> str:
     drop_cache(device)
     argv = (BLKID, "--probe", "--match-tag", tag, "--output", "value", device)
     # Keep the thread busy while blkid is stuck in the kernel. Otherwise each call would add another process.
-    ended = ChildProgram(argv, timeout_s=PROGRAM_TIMEOUT_S, must_die=True).run_blocking()
+    ended = ChildProgram(argv, timeout_s=PROGRAM_TIMEOUT_S, must_reap=True).run_blocking()
     if ended.status is None or (ended.status and ended.errors):
         raise OSError(ended.errors.decode(errors="replace").strip() or f"blkid {ended.summary}")
     return ended.output.decode(errors="replace").strip()

@@ -59,7 +59,8 @@ class InstalledAgents:
                 keep_tail=True,
                 input=lines.encode(),
                 errors="in output",
-                environment=fixed_environment() | (Proxy.of_node().for_programs() if agent in CLOUD_AGENTS else {}),
+                environment=fixed_environment()
+                | (Proxy.from_environment().for_programs() if agent in CLOUD_AGENTS else {}),
                 is_urgent=True,
                 directory="/",
                 linger_s=timeout_s,  # a child of the agent may still be powering off the node

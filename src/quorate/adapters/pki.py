@@ -24,7 +24,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from quorate.certificates import read_certificate
+from quorate.certificates import parse_certificate
 from quorate.files.paths import create_directory, fsync_directory
 from quorate.model.base import LocalValue
 from quorate.model.shared_keys import split_pem_bundle
@@ -171,7 +171,7 @@ def is_key_pair(certificate: bytes, key: bytes) -> bool:
     """Return True if both parse and the private key matches the certificate. Accepts any key type."""
     try:
         read = x509.load_pem_x509_certificate(certificate)
-        read_certificate(read.public_bytes(serialization.Encoding.DER))
+        parse_certificate(read.public_bytes(serialization.Encoding.DER))
         public = read.public_key()
         private = serialization.load_pem_private_key(key, password=None)
     except (ValueError, TypeError, UnsupportedAlgorithm):
@@ -191,7 +191,7 @@ def matches_key(certificate: bytes, key: bytes) -> bool:
     """Return True if the certificate parses and matches the EC private key."""
     try:
         read = x509.load_pem_x509_certificate(certificate)
-        read_certificate(read.public_bytes(serialization.Encoding.DER))
+        parse_certificate(read.public_bytes(serialization.Encoding.DER))
         public = read.public_key()
     except ValueError:
         return False

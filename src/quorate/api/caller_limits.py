@@ -17,7 +17,7 @@ from quorate.control.execution.access import Caller, Role
 from quorate.model.problems import Refused, error
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import first_of
-from quorate.runtime.threads import Pool, belonging_to, charged, cpu_account
+from quorate.runtime.threads import Pool, cpu_account, use_pool, with_cpu_accounting
 
 T = TypeVar("T")
 
@@ -45,7 +45,7 @@ class _Share:
     def __init__(self, role: Role, threads: Pool) -> None:
         self.open_requests = 0
         self._role = role
-        self._threads = Pool(THREADS_PER_CALLER, within=threads) if role in _LIMITED else threads
+        self._threads = Pool(THREADS_PER_CALLER, parent=threads) if role in _LIMITED else threads
         self._running = asyncio.Semaphore(MAX_RUNNING_REQUESTS)
         self._turn = asyncio.Lock()
         self._used_until_s = 0.0
@@ -58,8 +58,8 @@ class _Share:
         async with self._running if is_counted else contextlib.nullcontext():
             await self.wait_for_turn()
             cpu_account.set(self.charge)  # each request has its own task
-            with belonging_to(self._threads):
-                return await charged(work(), self.charge)
+            with use_pool(self._threads):
+                return await with_cpu_accounting(work(), self.charge)
 
     async def wait_for_turn(self) -> None:
         """Wait until the caller is within its CPU share. Other tasks can run between two turns."""
@@ -73,7 +73,7 @@ class _Share:
             await self.wait_for_turn()
             return await anext(stream, b"")
 
-        while part := await charged(next_part(), self.charge):
+        while part := await with_cpu_accounting(next_part(), self.charge):
             yield part
 
     def charge(self, used_s: float) -> None:

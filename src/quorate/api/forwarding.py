@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote, unquote
 
-from quorate.certificates import read_certificate
+from quorate.certificates import parse_certificate
 from quorate.control.execution.access import Caller, Role
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.core.network.paths import PathState, best_networks_first
@@ -95,7 +95,7 @@ class Forwarder:
                     method,
                     f"https://{host}:{node.api_port}{target}",
                     timeout_s=FORWARD_TIMEOUT_S,
-                    connect_s=CONNECT_TIMEOUT_S,
+                    connect_timeout_s=CONNECT_TIMEOUT_S,
                     max_bytes=MAX_RESPONSE_BYTES,
                     headers=headers,
                     body=body,
@@ -125,7 +125,7 @@ class _NodeConnection(ssl.SSLObject):
         super().do_handshake()
         shown = self.getpeercert(binary_form=True)
         try:
-            key = read_certificate(shown or b"").key_hash
+            key = parse_certificate(shown or b"").key_hash
         except ValueError as problem:
             raise ssl.SSLCertVerificationError("another machine") from problem
         if key != self.expected_key:

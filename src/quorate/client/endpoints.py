@@ -17,7 +17,7 @@ from typing import Final
 from urllib.parse import quote, urlsplit
 
 from quorate.adapters.profiles import CONTEXT_ENVIRONMENT, ClientContext, contexts_directory, load_contexts
-from quorate.certificates import TIME_FORMAT, read_certificate
+from quorate.certificates import TIME_FORMAT, parse_certificate
 from quorate.client.errors import NoConnection
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, Refused, error, quoted, similar_name
@@ -150,7 +150,7 @@ def no_connection(why: str, endpoints: list[Endpoint], unknown: str = "") -> Pro
         return error("server_key_unknown", where="endpoint", endpoint=unknown)
     if context := next((endpoint.context for endpoint in endpoints if endpoint.context is not None), None):
         with contextlib.suppress(ValueError, IndexError):  # `why` says that the certificate is corrupt
-            begin, end = read_certificate(base64.b64decode(context.certificate.split("-----")[2])).period
+            begin, end = parse_certificate(base64.b64decode(context.certificate.split("-----")[2])).period
             if not begin <= (now := time.strftime(TIME_FORMAT, time.gmtime())) <= end:
                 return error("profile_not_valid_now", where="endpoint", begin=begin, end=end, now=now)
     local = local_socket()

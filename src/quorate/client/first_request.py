@@ -35,7 +35,7 @@ def post_once(url: str, tls: ssl.SSLContext, path: str, body: Value, kind: type[
         "POST",
         url + path,
         timeout_s=2 * CONNECT_TIMEOUT_S + RESPONSE_TIMEOUT_S,
-        connect_s=CONNECT_TIMEOUT_S,
+        connect_timeout_s=CONNECT_TIMEOUT_S,
         max_bytes=MAX_RESPONSE_BYTES,
         body=encode(body),
         server_name=server_name,

@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor  # noqa: TID251 - a command wi
 from functools import partial
 from typing import Final, TypeVar
 
-from quorate.certificates import TIME_FORMAT, read_certificate
+from quorate.certificates import TIME_FORMAT, parse_certificate
 from quorate.client.errors import NoConnection, OutcomeUnknown
 from quorate.client.first_request import NODE_CERTIFICATE_NAME, post_once
 from quorate.client.links import CONNECT_TIMEOUT_S
@@ -117,7 +117,7 @@ def _pinned_ca(host: str, port: int, fingerprint: bytes) -> str:
 def _require_valid_now(certificates: tuple[bytes, ...]) -> None:
     """Raise _NotValidNow if TLS would refuse these certificates because of the clock of this machine."""
     try:
-        begins, ends = zip(*(read_certificate(one).period for one in certificates), strict=True)
+        begins, ends = zip(*(parse_certificate(one).period for one in certificates), strict=True)
     except ValueError as problem:
         raise OSError(f"its certificate cannot be read: {problem}") from problem
     now = time.strftime(TIME_FORMAT, time.gmtime())

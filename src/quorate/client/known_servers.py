@@ -9,7 +9,7 @@ from __future__ import annotations
 import ssl
 from collections.abc import Iterable
 
-from quorate.certificates import read_certificate
+from quorate.certificates import parse_certificate
 from quorate.client.errors import UNKNOWN_KEY
 from quorate.runtime.overriding import override
 from quorate.runtime.tls_socket import TlsSocket
@@ -41,7 +41,7 @@ def _check_server(connection: ssl.SSLSocket | ssl.SSLObject) -> None:
     shown, context = connection.getpeercert(binary_form=True), connection.context
     assert isinstance(context, KnownServers)
     try:
-        key = read_certificate(shown or b"").key_hash
+        key = parse_certificate(shown or b"").key_hash
     except ValueError as problem:
         raise ssl.SSLCertVerificationError(UNKNOWN_KEY) from problem
     if key not in context.keys:

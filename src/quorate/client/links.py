@@ -54,8 +54,8 @@ class Request(LocalValue, kw_only=True):
             self.method,
             url.rstrip("/") + self.path,
             timeout_s=self.timeout_s + TRANSFER_TIMEOUT_S,
-            connect_s=CONNECT_TIMEOUT_S,
-            silence_s=self.timeout_s,
+            connect_timeout_s=CONNECT_TIMEOUT_S,
+            read_timeout_s=self.timeout_s,
             max_bytes=MAX_RESPONSE_BYTES,
             query=self.query,
             headers=self.headers,
@@ -155,7 +155,7 @@ def as_link_lost() -> Iterator[None]:
     try:
         yield
     except NoResponse as problem:
-        is_silent = problem.was_sent and problem.is_late
+        is_silent = problem.was_sent and problem.timed_out
         raise LinkLost(str(problem), was_sent=problem.was_sent, timed_out=is_silent) from problem
 
 

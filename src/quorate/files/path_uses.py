@@ -23,7 +23,7 @@ from quorate.files.path_rights import (
 from quorate.model.resources.node_check import PATH_SAFE, NodeCheck
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyValue
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 
 CHECKED_BEFORE_START: Final = frozenset({PathUse.ROOT_OBEYS, PathUse.ROOT_PASSES_ON})
 """Uses that the resource host checks before it calls a type. The code that opens or executes a path checks the
@@ -50,7 +50,7 @@ async def path_refusal(
     definitions: Iterable[PropertyDefinition],
     values: Mapping[str, PropertyValue],
     uses: frozenset[PathUse],
-    disk: DiskWork,
+    disk: DiskExecutor,
 ) -> str:
     """Return why root must not use a path that has one of these uses, or ""."""
     chosen = [one for one in definitions if one.path_use in uses and values.get(one.name)]

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.growing_logs import MAX_LOG_BYTES, limit_log_size
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 
 CHECK_INTERVAL_S: Final = 1.0
 QUIET_INTERVAL_S: Final = 4.0
@@ -22,7 +22,7 @@ async def limit_log_sizes(directory: Path, sleep: Callable[[float], Awaitable[No
 
     `sleep` waits for at least the given number of seconds.
     """
-    disk = DiskWork(f"the disk of {directory}", DISK_TIMEOUT_S)
+    disk = DiskExecutor(f"the disk of {directory}", DISK_TIMEOUT_S)
     previous, size = -1, 0
     while True:
         await sleep(QUIET_INTERVAL_S if size == previous else CHECK_INTERVAL_S)

@@ -28,7 +28,7 @@ from quorate.ports.store import OutcomeUnknown, Store, StoreAlarm, StoreError
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
-from quorate.telemetry import Durations, Measurements
+from quorate.telemetry import DurationHistogram, Measurements
 
 MANY_ITEMS = 5000
 RETRY_PAUSE_S = 0.02
@@ -41,7 +41,7 @@ class PrefixedStore:
     `durations` records the latency of every request that gets a response.
     """
 
-    def __init__(self, store: Store, prefix: str, durations: Mapping[str, Durations] | None = None) -> None:
+    def __init__(self, store: Store, prefix: str, durations: Mapping[str, DurationHistogram] | None = None) -> None:
         self._store = store
         self._prefix = prefix
         self._durations = durations if durations is not None else Measurements().store_latency

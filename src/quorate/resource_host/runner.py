@@ -56,7 +56,7 @@ from quorate.resource_host.settings import HostSettings
 from quorate.resource_host.type_code import safe_text
 from quorate.resource_host.watchdog_thread import WatchdogThread
 from quorate.resources import UnknownType, find_type, is_agent
-from quorate.runtime.clock import boot_time_s, count_pauses, paused_s
+from quorate.runtime.clock import boot_time_s, paused_s, set_pause_counter
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.replicated_type import Promotion
@@ -82,7 +82,7 @@ class Runner:
         self._lease = lease = LeaseReader(settings.lease) if settings.lease is not None else None
         if lease is not None:
             before_s = lease.read().suspended_s
-            count_pauses(lambda: lease.read().suspended_s - before_s)
+            set_pause_counter(lambda: lease.read().suspended_s - before_s)
         self._paused_s = 0.0
         self.calls = CallTable()
         self.known_secrets = SecretRegistry()

@@ -6,7 +6,7 @@ from typing import Final
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind
 from quorate.resources.server_processes import ServerKey, find_server
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.sdk.resource_type import CannotComeOnlineHere, MissingForNow
 
 SEARCH_TIMEOUT_S: Final = 30.0
@@ -22,7 +22,7 @@ TAKE_OVER: Final = PropertyDefinition(
 async def require_no_server(key: ServerKey) -> None:
     """Raise MissingForNow if a server is using the data. The daemon may stop it shortly (decision 0298)."""
     try:
-        found = await DiskWork(f"the disk of {key.place}", SEARCH_TIMEOUT_S).run(lambda: find_server(key))
+        found = await DiskExecutor(f"the disk of {key.place}", SEARCH_TIMEOUT_S).run(lambda: find_server(key))
     except DiskNotResponding as problem:
         raise CannotComeOnlineHere(str(problem)) from problem
     if found is not None:

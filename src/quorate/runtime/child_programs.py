@@ -67,7 +67,7 @@ class ChildProgram:
     """Seconds that children may keep the output open after the program has exited."""
     leaves_children: bool = False
     """Do not kill the children after a normal exit. They may be daemons, like those that `mount` starts."""
-    must_die: bool = False
+    must_reap: bool = False
     """Wait indefinitely for a killed program, because it is unsafe to continue before it is gone."""
 
     async def run(self) -> ProgramResult:
@@ -88,9 +88,9 @@ class ChildProgram:
             loop.add_reader(run.events, ready.set)
             owned.callback(loop.remove_reader, run.events)
             try:
-                await follow(run.living())
+                await follow(run.run_steps())
             finally:
-                await follow(run.dying())
+                await follow(run.kill_steps())
         return run.result()
 
     def run_blocking(self) -> ProgramResult:
@@ -99,12 +99,12 @@ class ChildProgram:
         with contextlib.ExitStack() as owned:
             run = _Run(self, owned)
             try:
-                for wait_s in run.living():
+                for wait_s in run.run_steps():
                     run.events.poll(min(wait_s, _STEP_S))
                     if threads is not None:
                         threads.stop_if_abandoned()
             finally:
-                for wait_s in run.dying():
+                for wait_s in run.kill_steps():
                     run.events.poll(wait_s)
         return run.result()
 
@@ -117,7 +117,7 @@ def _check_executable(name: str, environment: Mapping[str, str]) -> None:
 
 
 class _Run:
-    """A started subprocess. `living` and `dying` never block: they yield timeouts for polling `events`."""
+    """A started subprocess. `run_steps` and `kill_steps` never block: they yield timeouts for polling `events`."""
 
     def __init__(self, program: ChildProgram, owned: contextlib.ExitStack) -> None:
         self._program, self._limit = program, ""
@@ -130,7 +130,7 @@ class _Run:
             stdout=subprocess.PIPE, stderr=_ERRORS[program.errors], bufsize=0,
             start_new_session=True,
         )  # fmt: skip
-        owned.callback(self._let_go)
+        owned.callback(self._kill_and_reap)
         self._output, self._errors = bytearray(), bytearray()
         self._pipes = {
             pipe.fileno(): owned.enter_context(pipe) for pipe in (process.stdin, process.stdout, process.stderr) if pipe
@@ -142,7 +142,7 @@ class _Run:
         owned.callback(os.close, self._handle)
         self.events.register(self._handle, select.EPOLLIN)
 
-    def living(self) -> Iterator[float]:
+    def run_steps(self) -> Iterator[float]:
         program, has_ended = self._program, False
         deadline_s, unsent = boot_time_s() + program.timeout_s, program.input
         while True:
@@ -182,12 +182,12 @@ class _Run:
         self.events.unregister(number)
         self._pipes.pop(number).close()
 
-    def dying(self) -> Iterator[float]:
+    def kill_steps(self) -> Iterator[float]:
         self._kill()
         for number in list(self._pipes):
             self._close(number)
         deadline_s = boot_time_s() + KILL_TIMEOUT_S
-        while self._process.poll() is None and (self._program.must_die or boot_time_s() < deadline_s):
+        while self._process.poll() is None and (self._program.must_reap or boot_time_s() < deadline_s):
             yield _STEP_S
 
     def _kill(self) -> None:
@@ -195,7 +195,7 @@ class _Run:
             with contextlib.suppress(ProcessLookupError, PermissionError):
                 os.killpg(self._process.pid, signal.SIGKILL)
 
-    def _let_go(self) -> None:
+    def _kill_and_reap(self) -> None:
         self._kill()
         if self._process.poll() is None:
             threading.Thread(target=self._process.wait, daemon=True).start()

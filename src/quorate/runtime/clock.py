@@ -13,7 +13,7 @@ def boot_time_s() -> float:
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
-def count_pauses(total_s: Callable[[], float]) -> None:
+def set_pause_counter(total_s: Callable[[], float]) -> None:
     """Register `total_s`, which returns this process's total frozen time, for `running_time_s` to subtract."""
     _pauses[:] = [total_s]
 

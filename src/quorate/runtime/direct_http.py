@@ -23,17 +23,17 @@ if TYPE_CHECKING:
 
     from _typeshed import WriteableBuffer
 
-PART_BYTES: Final = 1 << 16
+CHUNK_BYTES: Final = 1 << 16
 MAX_HEADERS: Final = 100
-KEEP_S: Final = 4.0
+KEEPALIVE_S: Final = 4.0
 """Maximum idle time of a reused connection. The server could close an older one just as a request is sent."""
 
 
 class _Reader(io.RawIOBase):
     """Reads one response from a socket, within the request's timeouts."""
 
-    def __init__(self, connection: socket.socket, silence_s: float, deadline_s: float) -> None:
-        self._connection, self._silence_s, self._deadline_s = connection, silence_s, deadline_s
+    def __init__(self, connection: socket.socket, read_timeout_s: float, deadline_s: float) -> None:
+        self._connection, self._read_timeout_s, self._deadline_s = connection, read_timeout_s, deadline_s
 
     @override
     def readable(self) -> bool:
@@ -41,7 +41,7 @@ class _Reader(io.RawIOBase):
 
     @override
     def readinto(self, buffer: WriteableBuffer, /) -> int:
-        if (left_s := min(self._silence_s, self._deadline_s - boot_time_s())) <= 0:
+        if (left_s := min(self._read_timeout_s, self._deadline_s - boot_time_s())) <= 0:
             raise TimeoutError("timed out")
         self._connection.settimeout(left_s)
         return self._connection.recv_into(buffer)
@@ -56,7 +56,7 @@ class _Response:
         self._headers = self._read_headers()
         self.leaves_connection_usable = False
 
-    def parts(self) -> Iterator[bytes]:
+    def chunks(self) -> Iterator[bytes]:
         """Yield the chunks of the body as they arrive."""
         if self._headers.get("transfer-encoding") == "chunked":
             while size := int(self._line(r"([0-9a-fA-F]+)(;.*)?"), 16):
@@ -66,13 +66,13 @@ class _Response:
         elif "content-length" in self._headers:
             yield from self._exactly(int(self._headers["content-length"]))
         elif self.status not in {204, 304}:
-            yield from iter(lambda: self._file.read1(PART_BYTES), b"")
+            yield from iter(lambda: self._file.read1(CHUNK_BYTES), b"")
             return
         self.leaves_connection_usable = "close" not in self._headers.get("connection", "")
 
     def _exactly(self, size: int) -> Iterator[bytes]:
         while size:
-            if size < 0 or not (part := self._file.read1(min(size, PART_BYTES))):
+            if size < 0 or not (part := self._file.read1(min(size, CHUNK_BYTES))):
                 raise ValueError("the response is incomplete")
             size -= len(part)
             yield part
@@ -86,10 +86,10 @@ class _Response:
             headers[name] = value.strip()
         raise ValueError("the response has too many headers")
 
-    def _line(self, form: str) -> str:
-        """Read a line that must match the regex `form`, and return its first group."""
-        line = self._file.readline(PART_BYTES).decode("latin-1")
-        if (found := re.fullmatch(form + r"\r\n", line)) is None:
+    def _line(self, pattern: str) -> str:
+        """Read a line that must match the regex `pattern`, and return its first group."""
+        line = self._file.readline(CHUNK_BYTES).decode("latin-1")
+        if (found := re.fullmatch(pattern + r"\r\n", line)) is None:
             raise ValueError("the response is not valid HTTP" if line else "the server has closed the connection")
         return found[1]
 
@@ -119,15 +119,15 @@ class DirectHttpClient:
     @contextlib.contextmanager
     def stream(self, request: HttpRequest, deadline_s: float = float("inf")) -> Iterator[tuple[int, Iterator[bytes]]]:
         """Stream a response: yield its status code and an iterator of chunks. Raises NoResponse."""
-        with _failures(was_sent=False):
+        with _translate_errors(was_sent=False):
             connection = self._kept_connection() or self._connect(request)
-        silence_s, is_kept = request.silence_s or request.timeout_s, False
+        read_timeout_s, is_kept = request.read_timeout_s or request.timeout_s, False
         try:
-            with _failures(was_sent=True):
-                connection.settimeout(silence_s)
+            with _translate_errors(was_sent=True):
+                connection.settimeout(read_timeout_s)
                 _write(connection, request)
-                response = _Response(_Reader(connection, silence_s, deadline_s))
-                yield response.status, response.parts()
+                response = _Response(_Reader(connection, read_timeout_s, deadline_s))
+                yield response.status, response.chunks()
                 is_kept = response.leaves_connection_usable
         finally:
             if is_kept:
@@ -141,13 +141,13 @@ class DirectHttpClient:
                 connection, since_s = self._unused.pop()
                 poll = select.poll()
                 poll.register(connection, select.POLLIN)
-                if boot_time_s() < since_s + KEEP_S and not poll.poll(0):  # readable would mean EOF
+                if boot_time_s() < since_s + KEEPALIVE_S and not poll.poll(0):  # readable would mean EOF
                     return connection
                 connection.close()
         return None
 
     def _connect(self, request: HttpRequest) -> socket.socket:
-        url, timeout_s = urlsplit(request.url), request.connect_s or request.timeout_s
+        url, timeout_s = urlsplit(request.url), request.connect_timeout_s or request.timeout_s
         with contextlib.ExitStack() as failing:
             if self._uds is not None:
                 connection = failing.enter_context(socket.socket(socket.AF_UNIX))
@@ -159,11 +159,11 @@ class DirectHttpClient:
                 for option in ((socket.IPPROTO_TCP, socket.TCP_NODELAY, 1), *self._options):
                     connection.setsockopt(*option)
                 if url.scheme == "https":
-                    from quorate.runtime.tls_socket import without_leak
+                    from quorate.runtime.tls_socket import patch_socket_leak
 
                     assert self._tls is not None
                     name = request.server_name or url.hostname
-                    connection = without_leak(self._tls).wrap_socket(connection, server_hostname=name)
+                    connection = patch_socket_leak(self._tls).wrap_socket(connection, server_hostname=name)
             failing.pop_all()
         return connection
 
@@ -185,9 +185,9 @@ def _write(connection: socket.socket, request: HttpRequest) -> None:
 
 
 @contextlib.contextmanager
-def _failures(*, was_sent: bool) -> Iterator[None]:
+def _translate_errors(*, was_sent: bool) -> Iterator[None]:
     try:
         yield
     except (OSError, ValueError) as problem:
         is_late = isinstance(problem, TimeoutError)
-        raise NoResponse(str(problem) or "no response", was_sent=was_sent, is_late=is_late) from problem
+        raise NoResponse(str(problem) or "no response", was_sent=was_sent, timed_out=is_late) from problem

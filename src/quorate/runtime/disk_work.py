@@ -19,7 +19,7 @@ class DiskNotResponding(Exception):
     """Raised if disk I/O times out. The operation may still complete later."""
 
 
-class DiskWork:
+class DiskExecutor:
     """Runs I/O for one disk in a separate thread. `name` identifies the disk in error messages.
 
     With `is_shared`, an operation waits for the previous one. Otherwise a busy disk counts as unresponsive.

@@ -17,7 +17,7 @@ import httpx2
 
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.http_requests import HttpRequest, HttpResponse, NoResponse, SocketOptions, wants_more
-from quorate.runtime.tls_socket import without_leak
+from quorate.runtime.tls_socket import patch_socket_leak
 
 # httpx2 would import this at the first request, in the event loop. It also parses Python code while it loads, which
 # fails in Python 3.11 if another thread does the same. Here, the lock of this module keeps other threads out.
@@ -30,7 +30,7 @@ _deadline_s: Final = ContextVar[float | None]("end_s", default=None)
 class HttpClient:
     """An async HTTP client. Call `aclose` after use.
 
-    `tls` is True to use the system's CAs, and False to skip verification. Idle connections are kept for `keep_s`. `uds`
+    `tls` is True to use the system's CAs, and False to skip verification. Idle connections are kept for `keepalive_s`. `uds`
     is the path of a Unix socket for all requests.
     """
 
@@ -39,12 +39,12 @@ class HttpClient:
         tls: ssl.SSLContext | bool,
         *,
         max_connections: int = 100,
-        keep_s: float = 5.0,
+        keepalive_s: float = 5.0,
         uds: str | None = None,
         proxy: str | None = None,
         socket_options: SocketOptions = (),
     ) -> None:
-        limits = httpx2.Limits(max_connections=max_connections, keepalive_expiry=keep_s)
+        limits = httpx2.Limits(max_connections=max_connections, keepalive_expiry=keepalive_s)
         pool = httpx2.AsyncHTTPTransport(
             tls, trust_env=False, limits=limits, uds=uds, proxy=proxy, socket_options=socket_options
         )
@@ -59,7 +59,7 @@ class HttpClient:
         import asyncio  # programs that use the blocking client do not load it
 
         content = bytearray()
-        with _failures():
+        with _translate_errors():
             async with asyncio.timeout(request.timeout_s), self.stream(request) as response:
                 tls = response.extensions["network_stream"].get_extra_info("ssl_object")
                 certificate = (tls and tls.getpeercert(binary_form=True)) or b""
@@ -79,7 +79,7 @@ class HttpClient:
             elif event.endswith(".start_tls.failed") and connected:  # httpx2 leaks it after a cancellation
                 await connected.pop().aclose()
 
-        with _failures():
+        with _translate_errors():
             async with self._http.stream(**_options(request, close_after_failed_handshake)) as response:
                 yield response
 
@@ -88,7 +88,7 @@ class BlockingHttpClient:
     """A client for code outside an event loop that may need a proxy. Call `close` after use."""
 
     def __init__(self, tls: ssl.SSLContext | bool, *, proxy: str | None = None) -> None:
-        tls = without_leak(httpx2.create_ssl_context(tls, trust_env=False))
+        tls = patch_socket_leak(httpx2.create_ssl_context(tls, trust_env=False))
         pool = httpx2.HTTPTransport(tls, trust_env=False, proxy=proxy)
         self._http = httpx2.Client(transport=pool, trust_env=False)
 
@@ -100,7 +100,7 @@ class BlockingHttpClient:
         """Send a request and return the response. Raises NoResponse."""
         content, previous = bytearray(), _deadline_s.set(boot_time_s() + request.timeout_s)
         try:
-            with _failures(), self._http.stream(**_options(request, _limit_reading)) as response:
+            with _translate_errors(), self._http.stream(**_options(request, _limit_reading)) as response:
                 parts = response.iter_raw()
                 while wants_more(request, content) and (part := next(parts, None)) is not None:
                     content += part
@@ -132,17 +132,17 @@ def _options(request: HttpRequest, trace: object) -> dict[str, Any]:
         "headers": {**request.headers, "accept-encoding": "identity"},
         "content": request.body,
         "timeout": httpx2.Timeout(
-            request.silence_s or request.timeout_s, connect=request.connect_s or request.timeout_s
+            request.read_timeout_s or request.timeout_s, connect=request.connect_timeout_s or request.timeout_s
         ),
         "extensions": {"trace": trace, "sni_hostname": request.server_name or None},
     }
 
 
 @contextlib.contextmanager
-def _failures() -> Iterator[None]:
+def _translate_errors() -> Iterator[None]:
     try:
         yield
     except (httpx2.HTTPError, httpx2.InvalidURL, OSError) as problem:
         not_sent = isinstance(problem, httpx2.ConnectError | httpx2.ConnectTimeout | httpx2.InvalidURL)
         is_late = isinstance(problem, httpx2.TimeoutException | TimeoutError)
-        raise NoResponse(str(problem) or "no response", was_sent=not not_sent, is_late=is_late) from problem
+        raise NoResponse(str(problem) or "no response", was_sent=not not_sent, timed_out=is_late) from problem

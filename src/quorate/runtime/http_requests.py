@@ -11,9 +11,9 @@ SocketOptions = tuple[tuple[int, int, int], ...]
 class NoResponse(Exception):
     """Raised if a request got no usable response. If it `was_sent`, the server may have executed it."""
 
-    def __init__(self, why: str, *, was_sent: bool = True, is_late: bool = False) -> None:
+    def __init__(self, why: str, *, was_sent: bool = True, timed_out: bool = False) -> None:
         super().__init__(why)
-        self.was_sent, self.is_late = was_sent, is_late
+        self.was_sent, self.timed_out = was_sent, timed_out
 
 
 @dataclass(frozen=True)
@@ -26,11 +26,11 @@ class HttpRequest:
     timeout_s: float
     """Overall timeout, including reading the response."""
     max_bytes: int
-    connect_s: float | None = None
+    connect_timeout_s: float | None = None
     """A shorter timeout for the TCP connect, and again for the TLS handshake."""
-    silence_s: float | None = None
+    read_timeout_s: float | None = None
     """A shorter timeout for each read."""
-    cuts: bool = False
+    truncate: bool = False
     """Truncate a longer response to `max_bytes`, instead of raising NoResponse."""
     query: Mapping[str, str] | None = None
     headers: Mapping[str, str] = field(default_factory=dict)
@@ -50,6 +50,6 @@ class HttpResponse:
 
 def wants_more(request: HttpRequest, content: bytearray) -> bool:
     """Return True if more of the response should be read. Raises NoResponse if it is too large."""
-    if len(content) > request.max_bytes and not request.cuts:
+    if len(content) > request.max_bytes and not request.truncate:
         raise NoResponse(f"the response is larger than {request.max_bytes} bytes")
-    return len(content) < request.max_bytes or not request.cuts
+    return len(content) < request.max_bytes or not request.truncate

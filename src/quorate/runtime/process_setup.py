@@ -24,7 +24,7 @@ from quorate.runtime.shell_scripts import read_script, shell_command
 
 NICE: Final = -10
 """Nice value of the daemon and etcd: about nine times the CPU share of an ordinary process."""
-OUT_OF_MEMORY_SCORE: Final = -900
+OOM_SCORE_ADJ: Final = -900
 """oom_score_adj of the daemon and etcd, so that the OOM killer picks resources first."""
 
 SYSTEM_PATH: Final = "/usr/sbin:/usr/bin:/sbin:/bin"
@@ -42,7 +42,7 @@ _FOR_OBJECT_STORES: Final = ("AWS_*", "AZURE_*", "IDENTITY_*", "MSI_*")
 _LEAVE_NODE: Final = read_script(__file__, "leave-node")
 
 
-def _passed_on(*patterns: str) -> dict[str, str]:
+def _inherited(*patterns: str) -> dict[str, str]:
     names = os.environ.keys() - {TOOLS_CGROUP, proxy.URL_VARIABLE, proxy.BYPASS_VARIABLE}
     return {name: os.environ[name] for name in sorted(names) if any(fnmatchcase(name, one) for one in patterns)}
 
@@ -55,31 +55,31 @@ def fixed_environment(account: pwd.struct_passwd | None = None) -> dict[str, str
 
 def tool_environment() -> dict[str, str]:
     """Return the environment of a system tool, such as `mount`."""
-    return fixed_environment() | _passed_on("PATH", "TZ", *_NODE_MARKS)
+    return fixed_environment() | _inherited("PATH", "TZ", *_NODE_MARKS)
 
 
 def etcd_environment() -> dict[str, str]:
     """Return a minimal environment for etcd, which obeys `https_proxy` and all `ETCD_*`, even to disable fsync."""
-    return tool_environment() | _passed_on("ETCD_UNSUPPORTED_ARCH")  # etcd 3.4 needs it on arm64
+    return tool_environment() | _inherited("ETCD_UNSUPPORTED_ARCH")  # etcd 3.4 needs it on arm64
 
 
 def resource_environment() -> dict[str, str]:
     """Return the environment to which a resource adds its own variables."""
-    return {"PATH": LOCAL_PATH, "LANG": "C.UTF-8", **_passed_on("PATH", "LANG")}
+    return {"PATH": LOCAL_PATH, "LANG": "C.UTF-8", **_inherited("PATH", "LANG")}
 
 
 def quorate_environment() -> dict[str, str]:
     """Return the environment of a process that runs a module of this package."""
-    return _passed_on(*_FOR_QUORATE)
+    return _inherited(*_FOR_QUORATE)
 
 
 def daemon_environment(chosen: proxy.Proxy) -> dict[str, str]:
     """Return the daemon's environment. Only the object store library reads the standard proxy variables."""
-    standard = chosen.for_programs() or _passed_on(*proxy.STANDARD_VARIABLES)
-    return _passed_on(*_FOR_QUORATE, *_FOR_OBJECT_STORES) | chosen.for_quorate() | standard
+    standard = chosen.for_programs() or _inherited(*proxy.STANDARD_VARIABLES)
+    return _inherited(*_FOR_QUORATE, *_FOR_OBJECT_STORES) | chosen.for_quorate() | standard
 
 
-def use_for_object_stores(chosen: proxy.Proxy) -> None:
+def export_proxy(chosen: proxy.Proxy) -> None:
     """Export the proxy settings, so that a command without the daemon reaches object stores the same way."""
     os.environ.update(chosen.for_programs())
 
@@ -108,17 +108,17 @@ def launch_prefix(account: pwd.struct_passwd | None, *, is_urgent: bool) -> tupl
 
 def raise_priority(process: int | None = None) -> None:
     """Raise the priority of a process (by default this one) and its future children, if permitted."""
-    _take(NICE, OUT_OF_MEMORY_SCORE, process)
+    _set_priority(NICE, OOM_SCORE_ADJ, process)
 
 
 def reset_priority() -> None:
     """Give this process the priority of an ordinary program, whatever priority its parent process has."""
-    _take(0, 0)
+    _set_priority(0, 0)
 
 
 def lower_priority(nice: int) -> None:
     """Give this process and its session a positive nice value, and make it the first victim of the OOM killer."""
-    _take(nice, 1000)
+    _set_priority(nice, 1000)
 
 
 def can_raise_priority() -> bool:
@@ -130,7 +130,7 @@ def can_raise_priority() -> bool:
     return True
 
 
-def _take(nice: int, out_of_memory_score: int, process: int | None = None) -> None:
+def _set_priority(nice: int, out_of_memory_score: int, process: int | None = None) -> None:
     directory = Path("/proc", "self" if process is None else str(process))
     with contextlib.suppress(OSError):  # no permission, or the process has exited
         for thread in (directory / "task").iterdir():  # nice values are per thread

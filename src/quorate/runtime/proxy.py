@@ -29,12 +29,12 @@ class Proxy:
     """Hosts, domains and subnets that are reached directly, separated by commas."""
 
     @staticmethod
-    def of_node() -> Proxy:
+    def from_environment() -> Proxy:
         """Return the proxy that the sentinel has given to this process."""
         return Proxy(os.environ.get(URL_VARIABLE, ""), os.environ.get(BYPASS_VARIABLE, ""))
 
     def for_quorate(self) -> dict[str, str]:
-        """Return the variables that `of_node` reads."""
+        """Return the variables that `from_environment` reads."""
         return {URL_VARIABLE: self.url, BYPASS_VARIABLE: self.bypass} if self.url else {}
 
     def for_programs(self) -> dict[str, str]:

@@ -7,22 +7,22 @@ import contextlib
 import os
 from typing import Final
 
-FIRST_ERROR: Final = 400
+MIN_ERROR_STATUS: Final = 400
 """The lowest HTTP status that counts as a failure."""
 
 
-async def request_from(url: str, timeout_s: float) -> str:
+async def probe_http(url: str, timeout_s: float) -> str:
     """Send a GET request. Return a message for an error status, else "". Raises if there is no response."""
     from quorate.runtime.http_clients import HttpClient  # most resource hosts need no HTTP client
     from quorate.runtime.http_requests import HttpRequest
 
     # This tests liveness, not identity. So certificates are not verified, and the body is not read.
     async with contextlib.aclosing(HttpClient(tls=False)) as client:
-        status = (await client.send(HttpRequest("GET", url, timeout_s=timeout_s, max_bytes=0, cuts=True))).status
-    return f"HTTP status {status}" if status >= FIRST_ERROR else ""
+        status = (await client.send(HttpRequest("GET", url, timeout_s=timeout_s, max_bytes=0, truncate=True))).status
+    return f"HTTP status {status}" if status >= MIN_ERROR_STATUS else ""
 
 
-async def connect_to(host: str, port: int) -> None:
+async def probe_tcp(host: str, port: int) -> None:
     """Open and close a TCP connection. The caller applies the timeout. Raises OSError."""
     _, writer = await asyncio.open_connection(host, port)
     writer.close()

@@ -16,10 +16,10 @@ from quorate.runtime.clock import boot_time_s
 
 T = TypeVar("T")
 
-FIRST_PAUSE_S: Final = 0.25
-LONGEST_PAUSE_S: Final = 30.0
+MIN_BACKOFF_S: Final = 0.25
+MAX_BACKOFF_S: Final = 30.0
 """Maximum restart backoff. The delay doubles with each error that occurs soon after a start."""
-REMEMBERED_S: Final = 600.0
+FAILURE_TTL_S: Final = 600.0
 """Seconds for which a task's last error is reported as a problem."""
 
 log: Final = logging.getLogger("quorate.tasks")
@@ -51,9 +51,9 @@ def start_supervised(name: str, work: Callable[[], Awaitable[object]]) -> asynci
     return start_task(Supervisor().run(name, work), name)
 
 
-async def first_of(*works: Coroutine[Any, Any, T]) -> T:
+async def first_of(*coroutines: Coroutine[Any, Any, T]) -> T:
     """Run coroutines concurrently, and return or raise like the first to finish. Cancel and await the rest."""
-    tasks = [start_task(work, "one of several", raises=Exception) for work in works]
+    tasks = [start_task(work, "one of several", raises=Exception) for work in coroutines]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
     finally:
@@ -75,17 +75,17 @@ class Supervisor:
         pause_s = 0.0
         while True:
             began_s = self._now_s()
-            with self.contained(name):
+            with self.catch_errors(name):
                 await work()
                 return
             if (task := asyncio.current_task()) is not None and task.cancelling():
                 raise asyncio.CancelledError  # an error during cancellation has masked the CancelledError
-            has_worked = self._now_s() - began_s >= LONGEST_PAUSE_S
-            pause_s = min(2 * pause_s, LONGEST_PAUSE_S) if pause_s and not has_worked else FIRST_PAUSE_S
+            has_worked = self._now_s() - began_s >= MAX_BACKOFF_S
+            pause_s = min(2 * pause_s, MAX_BACKOFF_S) if pause_s and not has_worked else MIN_BACKOFF_S
             await asyncio.sleep(pause_s)
 
     @contextlib.contextmanager
-    def contained(self, name: str) -> Iterator[None]:
+    def catch_errors(self, name: str) -> Iterator[None]:
         """Suppress an exception in this block, and log and record it as a failure of the task `name`."""
         try:
             yield
@@ -98,5 +98,5 @@ class Supervisor:
 
     def failures(self) -> dict[str, str]:
         """Return the exception type of each recently failed task. Messages are omitted: they may contain secrets."""
-        since_s = self._now_s() - REMEMBERED_S
+        since_s = self._now_s() - FAILURE_TTL_S
         return {name: error for name, (at_s, error) in sorted(self._failed.items()) if at_s > since_s}

@@ -28,18 +28,18 @@ class Abandoned(BaseException):
 
 
 class Pool:
-    """Limits concurrent threads to `threads`. Each also needs a slot in the parent pool `within`."""
+    """Limits concurrent threads to `threads`. Each also needs a slot in the parent pool `parent`."""
 
-    def __init__(self, threads: int, *, within: Pool | None = None) -> None:
-        self._places = asyncio.Semaphore(threads)
-        self._within = within
+    def __init__(self, threads: int, *, parent: Pool | None = None) -> None:
+        self._slots = asyncio.Semaphore(threads)
+        self._parent = parent
 
-    async def take_place(self, places: contextlib.ExitStack) -> None:
-        """Acquire a slot, which is released when `places` is closed."""
-        await self._places.acquire()
-        places.callback(self._places.release)
-        if self._within is not None:
-            await self._within.take_place(places)
+    async def acquire(self, slots: contextlib.ExitStack) -> None:
+        """Acquire a slot, which is released when `slots` is closed."""
+        await self._slots.acquire()
+        slots.callback(self._slots.release)
+        if self._parent is not None:
+            await self._parent.acquire(slots)
 
 
 _pool: Final = ContextVar[Pool | None]("pool", default=None)
@@ -49,7 +49,7 @@ cpu_account: Final = ContextVar[Callable[[float], None] | None]("CPU account", d
 
 
 @types.coroutine
-def charged(work: Coroutine[Any, Any, T], charge: Callable[[float], None]) -> Generator[Any, None, T]:
+def with_cpu_accounting(work: Coroutine[Any, Any, T], charge: Callable[[float], None]) -> Generator[Any, None, T]:
     """Await `work`, and call `charge` with the CPU seconds of each of its steps."""
     step: Callable[[], object] = partial(work.send, None)
     while True:
@@ -68,7 +68,7 @@ def charged(work: Coroutine[Any, Any, T], charge: Callable[[float], None]) -> Ge
 
 
 @contextlib.contextmanager
-def belonging_to(pool: Pool | None) -> Iterator[None]:
+def use_pool(pool: Pool | None) -> Iterator[None]:
     """Make the current task, and tasks started in this block, take their threads from `pool`."""
     previous = _pool.set(pool)
     try:
@@ -77,17 +77,17 @@ def belonging_to(pool: Pool | None) -> Iterator[None]:
         _pool.reset(previous)
 
 
-async def in_thread(work: Callable[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
+async def in_thread(work: Callable[P, T], /, *arguments: P.args, **kwargs: P.kwargs) -> T:
     """Run `work` in a thread of the current task's pool. Return its result, or raise its exception."""
     abandoned = threading.Event()
-    with contextlib.ExitStack() as places:
+    with contextlib.ExitStack() as slots:
         if (pool := _pool.get()) is not None:
-            await pool.take_place(places)
+            await pool.acquire(slots)
         context = copy_context()
         context.run(_abandoned.set, abandoned)
         context.run(_pool.set, None)  # a pool belongs to one event loop, and the work may run its own
-        done = start_thread(partial(context.run, work, *arguments, **named))
-        taken = places.pop_all()
+        done = start_thread(partial(context.run, work, *arguments, **kwargs))
+        taken = slots.pop_all()
     done.add_done_callback(lambda _: taken.close())
     try:
         return await asyncio.shield(done)
@@ -114,7 +114,7 @@ def start_thread(work: Callable[[], T], name: str = "", *, daemon: bool = False)
     done: asyncio.Future[T] = loop.create_future()
     done.add_done_callback(lambda _: done.cancelled() or done.exception())  # avoid "exception was never retrieved"
 
-    def carry_out() -> None:
+    def run() -> None:
         try:
             settle = partial(done.set_result, work())
         except BaseException as raised:  # noqa: BLE001 - it is passed on to the task that waits
@@ -124,5 +124,5 @@ def start_thread(work: Callable[[], T], name: str = "", *, daemon: bool = False)
                 loop.call_soon_threadsafe(charge, time.thread_time())
             loop.call_soon_threadsafe(settle)
 
-    threading.Thread(target=carry_out, name=name, daemon=daemon).start()
+    threading.Thread(target=run, name=name, daemon=daemon).start()
     return done

@@ -21,7 +21,7 @@ class TlsSocket(ssl.SSLSocket):
             raise ConnectionResetError(errno.ECONNRESET, "the server has closed the connection") from problem
 
 
-def without_leak(context: ssl.SSLContext) -> ssl.SSLContext:
+def patch_socket_leak(context: ssl.SSLContext) -> ssl.SSLContext:
     """Make the context create its blocking sockets as `TlsSocket`, and return it."""
     if not issubclass(context.sslsocket_class, TlsSocket):
         context.sslsocket_class = TlsSocket

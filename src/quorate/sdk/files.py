@@ -10,7 +10,7 @@ from collections.abc import Callable
 from typing import Final, TypeVar
 
 from quorate.files.paths import read_head
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
 T = TypeVar("T")
@@ -24,7 +24,7 @@ class SmallFile:
     def __init__(self, name: str) -> None:
         """`name` is the name of the property that contains the path."""
         self._name = name
-        self._disk = DiskWork("its disk", LIMIT_S)
+        self._disk = DiskExecutor("its disk", LIMIT_S)
 
     async def read(self, path: str, limit_bytes: int, parse: Callable[[bytes], T]) -> T:
         """Read the first bytes of the file, and return the result of `parse` for them.

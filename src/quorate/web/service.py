@@ -52,7 +52,7 @@ class DaemonClient:
     """An HTTP client for this node's daemon."""
 
     def __init__(self, socket: Path) -> None:
-        self._http = HttpClient(tls=False, uds=str(socket), max_connections=MAX_CONNECTIONS, keep_s=KEEP_ALIVE_S)
+        self._http = HttpClient(tls=False, uds=str(socket), max_connections=MAX_CONNECTIONS, keepalive_s=KEEP_ALIVE_S)
 
     async def __aenter__(self) -> Self:
         return self

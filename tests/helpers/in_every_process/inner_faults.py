@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Literal
 
 from quorate.runtime.tasks import Supervisor, start_task
-from quorate.runtime.threads import Pool, belonging_to, in_thread
+from quorate.runtime.threads import Pool, in_thread, use_pool
 
 SWITCH = "QUORATE_TEST_INNER_FAULT"
 Fault = Literal["errors", "full pools", "none"]
@@ -44,7 +44,7 @@ class _Faults:
                 limit.reschedule(0)
         elif self._fault == "full pools":
             for pool, threads in self.pools:
-                with belonging_to(pool):
+                with use_pool(pool):
                     for _thread in range(threads):
                         _ = start_task(in_thread(self._released.wait), "hanging work")
             for _thread in range(40):  # and the pool of asyncio, which libraries use

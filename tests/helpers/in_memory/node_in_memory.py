@@ -22,7 +22,7 @@ from twins.store_memory import MemoryClient, MemoryStore
 from twins.worker_memory import MemoryWorker
 
 from quorate.adapters import pki, sealing
-from quorate.certificates import read_certificate
+from quorate.certificates import parse_certificate
 from quorate.control.events.stream import EventBus
 from quorate.control.execution.access import Caller, caller_with_key
 from quorate.control.execution.read_context import format_rfc3339
@@ -298,7 +298,7 @@ async def faces_world(root: Path, nodes: int = 3) -> AsyncIterator[NodeInMemory]
     file_paths = FilePaths(root)
     make_pki(file_paths)
     certificate = ssl.PEM_cert_to_DER_cert((file_paths.pki / key_names.NODE).read_text())
-    world = NodeInMemory(CertificateSigner(file_paths), public_key=read_certificate(certificate).key_hash)
+    world = NodeInMemory(CertificateSigner(file_paths), public_key=parse_certificate(certificate).key_hash)
     replica_task = asyncio.create_task(world.follow())
     try:
         if nodes:

@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from quorate.adapters.etcd.program import MemberTls
-from quorate.runtime.tls_socket import without_leak
+from quorate.runtime.tls_socket import patch_socket_leak
 
 _SIGNS_CERTIFICATES = x509.KeyUsage(False, False, False, False, False, True, False, False, False)
 
@@ -57,7 +57,7 @@ def certificates(directory: Path) -> MemberTls:
 
 def client_context(tls: MemberTls, *, certificate: bool = True) -> ssl.SSLContext:
     """Return the TLS context of a client that trusts the authority. With `certificate`, the client shows its own."""
-    context = without_leak(ssl.create_default_context(cafile=str(tls.authority)))
+    context = patch_socket_leak(ssl.create_default_context(cafile=str(tls.authority)))
     if certificate:
         context.load_cert_chain(tls.certificate, tls.key)
     return context

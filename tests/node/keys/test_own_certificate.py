@@ -16,7 +16,7 @@ from in_memory.task_context import GivenContext, logged
 from quorate.adapters import pki
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
-from quorate.certificates import read_certificate
+from quorate.certificates import parse_certificate
 from quorate.cli.main import main
 from quorate.files import key_names
 from quorate.model.base import replace
@@ -50,7 +50,7 @@ def test_certificate_is_renewed_when_the_node_has_another_address(file_paths: Fi
     save_cluster(file_paths, replace(replica, nodes=(moved,)))
     assert renew_certificate(file_paths, always=False) == "it is not valid for 10.77.1.44"
     renewed, key = (file_paths.pki / key_names.NODE).read_bytes(), (file_paths.pki / key_names.NODE_KEY).read_bytes()
-    assert read_certificate(ssl.PEM_cert_to_DER_cert(renewed.decode())).is_valid_for("10.77.1.44")
+    assert parse_certificate(ssl.PEM_cert_to_DER_cert(renewed.decode())).is_valid_for("10.77.1.44")
     assert pki.matches_key(renewed, key), "the key by which others recognise the node stays"
     assert (file_paths.pki / key_names.API).read_bytes().startswith(renewed)
     assert not renew_certificate(file_paths, always=False)
@@ -59,7 +59,7 @@ def test_certificate_is_renewed_when_the_node_has_another_address(file_paths: Fi
 
 def test_certificate_is_renewed_before_it_expires(file_paths: FilePaths) -> None:
     certificate = file_paths.pki / key_names.NODE
-    last = read_certificate(ssl.PEM_cert_to_DER_cert(certificate.read_text())).expires_at
+    last = parse_certificate(ssl.PEM_cert_to_DER_cert(certificate.read_text())).expires_at
     assert not renewal_reason(certificate, ["10.77.1.1"], last - dt.timedelta(days=RENEW_DAYS + 1))
     assert renewal_reason(certificate, ["10.77.1.1"], last - dt.timedelta(days=10)) == "it expires in 10 days"
     assert renewal_reason(certificate, ["10.77.1.1"], last + dt.timedelta(days=10)) == "it has expired"

@@ -36,7 +36,7 @@ from quorate.node.tasks.backups import BackupTask
 from quorate.node.tasks.local_copy import StoreSnapshotTask
 from quorate.node.tasks.retention import RetentionTask
 from quorate.ports.store import StoreAlarm
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.schema.changes import PropertyChange
 from quorate.wire.backup_archive import entries_digest, entry_lines, read_archive, write_archive
 
@@ -334,7 +334,7 @@ async def test_local_copy_that_cannot_be_written_is_reported_until_it_is_written
 
 async def test_hanging_disk_blocks_no_caller_and_uses_only_one_thread() -> None:
     ends, before = threading.Event(), set(threading.enumerate())
-    disk = DiskWork("the disk", 0.05)
+    disk = DiskExecutor("the disk", 0.05)
     for _ in range(3):
         with pytest.raises(DiskNotResponding):
             await disk.run(ends.wait)
@@ -348,7 +348,7 @@ async def test_hanging_disk_blocks_no_caller_and_uses_only_one_thread() -> None:
             except DiskNotResponding:
                 await asyncio.sleep(0)
     with pytest.raises(OSError, match="full"):
-        await DiskWork("the disk", 60.0).run(_full)
+        await DiskExecutor("the disk", 60.0).run(_full)
 
 
 def _full() -> None:

@@ -21,7 +21,7 @@ from quorate.adapters.etcd.peers import parse_peer_response
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.api.listeners.unidentified_connections import MAX_UNAUTHENTICATED_PER_SOURCE
-from quorate.certificates import read_certificate
+from quorate.certificates import parse_certificate
 from quorate.control.cluster.users import WARN_DAYS
 from quorate.core.quorum.member_age import RESPONSE_TIMEOUT_S, OlderLog, StartLater
 from quorate.files import key_names
@@ -223,7 +223,7 @@ async def test_witness_host_renews_its_certificate_and_a_node_warns_if_this_fail
     renewed = (directory.pki / key_names.NODE).read_bytes()
     assert pki.matches_key(renewed, key)
     assert (
-        read_certificate(ssl.PEM_cert_to_DER_cert(renewed.decode())).expires_at - datetime.now(UTC)
+        parse_certificate(ssl.PEM_cert_to_DER_cert(renewed.decode())).expires_at - datetime.now(UTC)
     ).days > RENEW_DAYS
 
 

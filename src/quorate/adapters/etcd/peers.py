@@ -90,7 +90,12 @@ class PeerClient:
         from quorate.runtime.http_requests import HttpRequest, NoResponse
 
         request = HttpRequest(
-            "GET", url, timeout_s=3 * TIMEOUT_S, connect_s=TIMEOUT_S, silence_s=TIMEOUT_S, max_bytes=MAX_BYTES
+            "GET",
+            url,
+            timeout_s=3 * TIMEOUT_S,
+            connect_timeout_s=TIMEOUT_S,
+            read_timeout_s=TIMEOUT_S,
+            max_bytes=MAX_BYTES,
         )
         try:
             response = await self._client.send(request)

@@ -23,7 +23,7 @@ from quorate.model.base import LocalValue
 from quorate.model.quorum.light_address import AzureAddress, S3Address
 from quorate.model.quorum.light_witness import MAX_RECORD_BYTES
 from quorate.runtime.proxy import Proxy
-from quorate.runtime.threads import Pool, belonging_to, in_thread
+from quorate.runtime.threads import Pool, in_thread, use_pool
 
 if TYPE_CHECKING:
     from obstore import UpdateVersion
@@ -102,7 +102,7 @@ class Bucket:
         """Run a request in a thread, and wait at most `timeout_s`. obstore's own timeout aborts a slower one."""
         try:
             async with asyncio.timeout(self._timeout_s):
-                with belonging_to(self._pool):
+                with use_pool(self._pool):
                     return await in_thread(self._execute, request)
         except TimeoutError as problem:
             raise BucketUnavailable(f"{self._bucket_text} has not responded for {self._timeout_s:g} s") from problem
@@ -178,7 +178,7 @@ class Bucket:
         known = getproxies()  # obstore uses the proxy of the environment, so this request must too
         proxy = Proxy(known.get(urlsplit(url).scheme, ""), known.get("no", "")).url_for(url)
         with contextlib.closing(BlockingHttpClient(opened.context or True, proxy=proxy)) as http:
-            status = http.send(HttpRequest("DELETE", url, timeout_s=self._timeout_s, max_bytes=0, cuts=True)).status
+            status = http.send(HttpRequest("DELETE", url, timeout_s=self._timeout_s, max_bytes=0, truncate=True)).status
         if status in {401, 403}:
             raise BucketDenied(f"{self._bucket_text}: object {name} cannot be deleted: status {status}")
         if status >= 300 and status != 404:

@@ -21,7 +21,7 @@ from typing import Any, Final, cast
 from quorate.model.base import LocalValue
 from quorate.ports.worker import Reference
 from quorate.runtime.tasks import first_of
-from quorate.runtime.threads import belonging_to, charged, cpu_account, in_thread
+from quorate.runtime.threads import cpu_account, in_thread, use_pool, with_cpu_accounting
 
 
 class ChannelClosed(BaseException):
@@ -128,7 +128,7 @@ async def submit(connection: socket.socket, job: Callable[[], object]) -> Outcom
     charge, ended = cpu_account.get(), asyncio.Event()
 
     async def for_caller(work: Coroutine[Any, Any, object]) -> object:
-        return await (work if charge is None else charged(work, charge))
+        return await (work if charge is None else with_cpu_accounting(work, charge))
 
     async def abort_at_end() -> object:
         await ended.wait()
@@ -147,7 +147,7 @@ async def submit(connection: socket.socket, job: Callable[[], object]) -> Outcom
                 channel.send(_outcome_of(partial(execute, message)))
             return cast("Outcome", message)
 
-    with belonging_to(None):  # a worker runs one job at a time, and waiting for it must not use a pool's thread
+    with use_pool(None):  # a worker runs one job at a time, and waiting for it must not use a pool's thread
         try:
             return await in_thread(converse)
         finally:

@@ -12,7 +12,7 @@ from quorate.model.base import replace
 from quorate.model.problems import warning
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue
-from quorate.runtime.disk_work import DiskWork
+from quorate.runtime.disk_work import DiskExecutor
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.changes import ChangeResponse
 
@@ -25,7 +25,7 @@ async def with_path_warning(
     response: ChangeResponse, definitions: Iterable[PropertyDefinition], values: Mapping[str, PropertyValue]
 ) -> ChangeResponse:
     """Add a warning to the response if a path in `values` is unsafe for root to use."""
-    reason = await path_refusal(definitions, values, REFUSED, DiskWork("its disk", CHANGE_TIMEOUT_S))
+    reason = await path_refusal(definitions, values, REFUSED, DiskExecutor("its disk", CHANGE_TIMEOUT_S))
     return (
         replace(response, warnings=(*response.warnings, warning("path_unsafe", reason=reason))) if reason else response
     )

@@ -19,7 +19,7 @@ from typing import Final
 
 from quorate.adapters.http_connection import TimedProtocol
 from quorate.api.listeners.unidentified_connections import UnauthenticatedConnections
-from quorate.certificates import read_certificate
+from quorate.certificates import parse_certificate
 from quorate.control.execution.access import CONSOLE, UNKNOWN_CALLER, Caller, local_caller
 from quorate.model.base import LocalValue
 from quorate.runtime.overriding import override
@@ -130,7 +130,7 @@ class CallerProtocol(TimedProtocol):
             if certificate is None or self.caller_with_key is None:
                 return UNKNOWN_CALLER
             try:
-                key = read_certificate(certificate).key_hash
+                key = parse_certificate(certificate).key_hash
             except ValueError:  # TLS accepts some certificates that the library rejects
                 return UNKNOWN_CALLER
             return self.caller_with_key(key)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import ssl
 from typing import Final
 
-from quorate.certificates import Certificate, read_certificate
+from quorate.certificates import Certificate, parse_certificate
 from quorate.control.cluster.properties import cluster_record
 from quorate.control.cluster.replace_keys import key_rotation_outcome, newest_key_number
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
@@ -70,7 +70,7 @@ def certificate_record(
 def _leaf_certificate(certificate: str) -> Certificate:
     """Return the first certificate of a PEM chain. The others are its issuers."""
     own, *_ = split_pem_bundle(certificate)
-    return read_certificate(ssl.PEM_cert_to_DER_cert(own))
+    return parse_certificate(ssl.PEM_cert_to_DER_cert(own))
 
 
 def use_custom_certificate(

@@ -13,7 +13,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Histo
 from quorate.control.execution.context import Context
 from quorate.core.reasons import node_name
 from quorate.model.versions import OWN_SOFTWARE
-from quorate.telemetry import LIMITS_S, Durations
+from quorate.telemetry import BUCKETS_S, DurationHistogram
 
 
 def node_metrics(context: Context) -> Iterator[Metric]:
@@ -116,11 +116,11 @@ def _counters(context: Context) -> Iterator[Metric]:
     yield restarts
 
 
-def _histogram(name: str, text: str, label: str, measured: Mapping[str, Durations]) -> Metric:
+def _histogram(name: str, text: str, label: str, measured: Mapping[str, DurationHistogram]) -> Metric:
     family = HistogramMetricFamily(name, text, labels=(label,))
     for value, durations in measured.items():
         buckets, sum_of_counts = [], 0
-        for limit, count in zip((*map(str, LIMITS_S), "+Inf"), durations.counts, strict=True):
+        for limit, count in zip((*map(str, BUCKETS_S), "+Inf"), durations.counts, strict=True):
             sum_of_counts += count
             buckets.append((limit, sum_of_counts))
         family.add_metric((value,), buckets, durations.total_s)

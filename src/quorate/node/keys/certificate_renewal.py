@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from quorate.certificates import TIME_FORMAT, Certificate, read_certificate
+from quorate.certificates import TIME_FORMAT, Certificate, parse_certificate
 from quorate.model.messages.message import with_kind
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.shared_keys import split_pem_bundle
@@ -37,7 +37,7 @@ CHECK_INTERVAL_S: Final = 60.0
 
 
 def _read(text: str) -> Certificate:
-    return read_certificate(ssl.PEM_cert_to_DER_cert(text))
+    return parse_certificate(ssl.PEM_cert_to_DER_cert(text))
 
 
 def renewal_reason(certificate: Path, names: Iterable[str], now: dt.datetime) -> str:

@@ -104,7 +104,10 @@ class KeyReplacementTask:
 
     async def run(self) -> None:
         """Periodically take this node's next step or fetch newer keys, until the task is cancelled."""
-        with self._context.supervisor.contained("shared keys"), contextlib.suppress(OSError, ValueError, CorruptData):
+        with (
+            self._context.supervisor.catch_errors("shared keys"),
+            contextlib.suppress(OSError, ValueError, CorruptData),
+        ):
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(STARTUP_TIMEOUT_S):
                     await self._query_others()

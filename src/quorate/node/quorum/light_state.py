@@ -10,7 +10,7 @@ from typing import Final
 
 from quorate.model.base import Value, decode, encode, replace
 from quorate.node.config.identity import write_file
-from quorate.runtime.disk_work import DiskWork
+from quorate.runtime.disk_work import DiskExecutor
 
 TIMEOUT_S: Final = 5.0
 
@@ -48,7 +48,7 @@ class LightStateFile:
         seen.
         """
         self._path = path
-        self._disk = DiskWork(f"the disk of {path}", TIMEOUT_S)
+        self._disk = DiskExecutor(f"the disk of {path}", TIMEOUT_S)
         try:
             self.state = decode(path.read_bytes(), LightState, str(path))
         except FileNotFoundError:

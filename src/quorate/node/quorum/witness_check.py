@@ -10,7 +10,7 @@ import datetime as dt
 from typing import Final
 
 from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable
-from quorate.certificates import read_certificate
+from quorate.certificates import parse_certificate
 from quorate.control.cluster.users import WARN_DAYS
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error, warning
@@ -71,7 +71,7 @@ class WitnessCheck:
                 )
             return
         self._missed = 0
-        end = (await in_thread(read_certificate, response.certificate)).expires_at  # may import a large library
+        end = (await in_thread(parse_certificate, response.certificate)).expires_at  # may import a large library
         expires_soon = (end - dt.datetime.now(dt.UTC)).days < WARN_DAYS
         self.problem = warning("witness_certificate_expires", where="quorum", at=end.date()) if expires_soon else None
         # If the witness host has no member yet, or has lost its data, it reports that itself.

@@ -67,7 +67,7 @@ class ApiListeners:
         context, api = self._context, self._api
         api.event_bus = bus_type(secrets.token_hex(4))
         if context.cache_updated_at:
-            with context.supervisor.contained("events"):
+            with context.supervisor.catch_errors("events"):
                 api.event_bus.observe(context.view, context.wall_time(), None)  # start from the current state
         self._server = server_type()
         addresses = set(context.own_spec().addresses.values())

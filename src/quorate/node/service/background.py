@@ -165,7 +165,7 @@ class BackgroundTasks:
     def on_change(self, batch: WatchBatch | None) -> None:
         """Notify the tasks of store changes. `batch` is None after a full reload of the store."""
         on_change = None if batch is None else [change.key for change in batch.changes]
-        contained = self._context.supervisor.contained
+        contained = self._context.supervisor.catch_errors
         for task in (self.units, self.servers, self.types, self.leftovers, self.cluster_certificate):
             task.wake.on_change(batch)
         with contained("networks"):
@@ -223,7 +223,7 @@ class BackgroundTasks:
             self._run_loop.supervise(name, work)
         for name, work in others.items():
             self._run_loop.supervise(name, work, housekeeping)
-        self._run_loop.supervise("alerts", self.alerts.run, Pool(ALERT_THREADS, within=housekeeping))
+        self._run_loop.supervise("alerts", self.alerts.run, Pool(ALERT_THREADS, parent=housekeeping))
         # A hung disk can occupy all housekeeping threads.
         self._run_loop.supervise("local alerts", self.local_alerts.run, Pool(ALERT_THREADS))
 

@@ -23,7 +23,7 @@ from quorate.node.log import log
 from quorate.node.tasks.disk_claims import claim_disks
 from quorate.node.tasks.group_keys import ATTRIBUTES_PATH, KEYS_PATH, GroupKeys
 from quorate.ports.store import StoreError, StoreUnavailable
-from quorate.runtime.threads import Pool, belonging_to, in_thread
+from quorate.runtime.threads import Pool, in_thread, use_pool
 from quorate.wire.host_channel import RequestToCluster
 from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, refusal
 
@@ -55,7 +55,7 @@ class ProgramRequests:
     async def handle(self, host: str, message: RequestToCluster) -> ProgramAnswer | None:
         """Return the response, or None if the resource host should retry soon."""
         try:
-            with belonging_to(self._threads):
+            with use_pool(self._threads):
                 return await self._handle(host, message)
         except (StoreError, CorruptData, TimeoutError) as problem:
             return refusal(503, error("program_database_silent", problem=str(problem) or "it does not respond in time"))

@@ -17,7 +17,7 @@ from quorate.model.resources.resource_type import Manifest, Violation
 from quorate.model.resources.units import unit_of
 from quorate.resources import BUILT_IN, UnknownType, find_manifest, find_type, is_agent, needs_subprocess
 from quorate.resources.loading.own_types import TypeUnusable, custom_type_names, read_manifest_of_code
-from quorate.runtime.disk_work import DiskWork
+from quorate.runtime.disk_work import DiskExecutor
 from quorate.runtime.threads import is_in_event_loop
 
 UNIT_DIRECTORIES: Final = tuple(map(Path, ("/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system")))
@@ -108,7 +108,7 @@ class InstalledTypes:
 
 def _path_violation(manifest: Manifest | None, values: Mapping[str, PropertyValue]) -> Violation | None:
     definitions = manifest.properties if manifest is not None else ()
-    refusal = asyncio.run(path_refusal(definitions, values, REFUSED, DiskWork("its disk", CHANGE_TIMEOUT_S)))
+    refusal = asyncio.run(path_refusal(definitions, values, REFUSED, DiskExecutor("its disk", CHANGE_TIMEOUT_S)))
     return Violation(reason=refusal, everywhere=False) if refusal else None
 
 

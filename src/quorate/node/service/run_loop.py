@@ -31,7 +31,7 @@ from quorate.node.service.hosts import HostConnections
 from quorate.node.store_client import execute_request
 from quorate.node.tasks.checkpoints import CheckpointTask
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.threads import Pool, belonging_to
+from quorate.runtime.threads import Pool, use_pool
 from quorate.wire import sentinel_channel as channel
 
 
@@ -78,7 +78,7 @@ class RunLoop:
         """Run non-essential work in the background. After an error it restarts, and the status shows that."""
 
         async def supervised() -> None:
-            with belonging_to(pool):
+            with use_pool(pool):
                 await self._context.supervisor.run(name, work)
 
         self.spawn(supervised(), name)
@@ -172,13 +172,13 @@ class RunLoop:
                     case NeedHost(host=host):
                         self._hosts.connection(host)
                     case GroupSettled(group=group, online=online):
-                        with self._context.supervisor.contained("decision log"):
+                        with self._context.supervisor.catch_errors("decision log"):
                             self._log.log_group_state(group, online=online)
                     case RuleNote(rule=rule, branch=branch, node=node, detail=detail):
-                        with self._context.supervisor.contained("decision log"):
+                        with self._context.supervisor.catch_errors("decision log"):
                             self._log.log_rule(rule, branch, node, detail)
                     case AssignmentDecided(assignment=assignment):
-                        with self._context.supervisor.contained("decision log"):
+                        with self._context.supervisor.catch_errors("decision log"):
                             self._log.log_assignment(assignment)
             self._report_progress(boot_time_s())
         finally:

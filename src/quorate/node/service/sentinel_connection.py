@@ -115,10 +115,10 @@ class SentinelDispatcher(LocalValue):
         before = view.suspended_nodes, view.suspended_groups, view.lapsed_nodes, view.ending_nodes
         self.decisions.on_report(report)
         if before != (view.suspended_nodes, view.suspended_groups, view.lapsed_nodes, view.ending_nodes):
-            with context.supervisor.contained("events"):
+            with context.supervisor.catch_errors("events"):
                 self.states_changed()
         self.peers.on_report()
         if report.lease_until:
-            context.measurements.lease_left_s.note(max(0.0, report.lease_until - report.now), report.now)
+            context.measurements.lease_left_s.observe(max(0.0, report.lease_until - report.now), report.now)
         if context.cache_updated_at and report.lease_until - report.now > context.timings.renew_margin_s:
             self.run_loop.lease_is_safe.set()

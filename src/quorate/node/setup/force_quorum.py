@@ -59,7 +59,7 @@ from quorate.node.store_client import PrefixedStore, tls_context
 from quorate.ports.light_witness import WitnessLost
 from quorate.ports.store import StoreError
 from quorate.runtime.child_programs import start_owned, stop_owned
-from quorate.runtime.process_setup import etcd_environment, use_for_object_stores
+from quorate.runtime.process_setup import etcd_environment, export_proxy
 from quorate.runtime.proxy import Proxy
 from quorate.runtime.threads import in_thread
 
@@ -89,7 +89,7 @@ async def force_quorum(
     removed, and each removal is final.
     """
     settings = load(file_paths.settings)
-    use_for_object_stores(Proxy(settings.proxy, settings.no_proxy))
+    export_proxy(Proxy(settings.proxy, settings.no_proxy))
     if problems := check_etcd_of_node(file_paths, settings, plan.own.name).problems:
         raise Refused(problems)
     directory = file_paths.run / "forcing"

@@ -29,7 +29,7 @@ from quorate.model.records import Guard, Put, Unchanged, guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 
 CHECK_INTERVAL_S: Final = 5.0
 DISK_TIMEOUT_S: Final = 60.0
@@ -46,7 +46,7 @@ class BackupTask:
         self._view = context.view
         self._store = context.store
         self._take = take
-        self._disk = DiskWork("the directory of scheduled backups", DISK_TIMEOUT_S)
+        self._disk = DiskExecutor("the directory of scheduled backups", DISK_TIMEOUT_S)
         self._last: tuple[Versioned[BackupStatus] | None, BackupStatus] | None = None
         """The result of this node's last backup, and the stored record that it replaces."""
 

@@ -16,9 +16,9 @@ from quorate.model.amounts import format_amount, format_size
 from quorate.model.checks import CheckSpec, FreeSpaceCheck, LinkCheck, PingCheck, parse_target
 from quorate.model.resources.health_check import CommandCheck, HttpCheck, TcpCheck
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.process_setup import fixed_environment
-from quorate.runtime.service_checks import connect_to, failure_reason, request_from
+from quorate.runtime.service_checks import failure_reason, probe_http, probe_tcp
 from quorate.runtime.tasks import start_task
 
 MAX_CHARACTERS: Final = 300
@@ -31,7 +31,7 @@ class CheckTargets:
         self._spec = spec
         self._timeout_s = spec.timeout_ms / 1000
         # A call on a dead mount cannot be cancelled. It keeps its thread, and no further call starts.
-        self._threads = {text: DiskWork(text, 2 * self._timeout_s) for text in spec.targets}
+        self._threads = {text: DiskExecutor(text, 2 * self._timeout_s) for text in spec.targets}
 
     async def probe(self) -> str:
         """Probe all targets concurrently. Return "" as soon as one succeeds, otherwise their errors."""
@@ -61,9 +61,9 @@ class CheckTargets:
             case None:
                 return "it has a wrong form"
             case HttpCheck(url):
-                return await request_from(url, 2 * self._timeout_s)
+                return await probe_http(url, 2 * self._timeout_s)
             case TcpCheck(host, port):
-                await connect_to(host, port)
+                await probe_tcp(host, port)
             case PingCheck(address):
                 await ping(address)
             case LinkCheck(interface):
@@ -109,7 +109,7 @@ def _command_problem(arguments: tuple[str, ...], user: str, timeout_s: float) ->
         environment=fixed_environment(account),
         directory="/",
         user=account,
-        must_die=True,
+        must_reap=True,
     ).run_blocking()
     last = result.output.decode(errors="replace").strip().rpartition("\n")[2]
     return "" if result.status == 0 else f"it {result.summary}" + (f": {last}" if last else "")

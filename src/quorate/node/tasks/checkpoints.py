@@ -34,7 +34,7 @@ from quorate.node.tasks.checkpoint_encryption import CheckpointCipher
 from quorate.node.tasks.checkpoint_store import CheckpointWriter, StoredCheckpoint, read_stored_checkpoint
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.disk_work import DiskWork
+from quorate.runtime.disk_work import DiskExecutor
 from quorate.runtime.threads import in_thread
 from quorate.wire.file_tree import pack_tree, unpack_tree
 
@@ -53,7 +53,7 @@ So a large tree that changes often is saved rarely, and its history does not fil
 class _WatchedTree(MutableState):
     """Remembers one file tree of a checkpoint, as this node last saw it."""
 
-    disk: DiskWork
+    disk: DiskExecutor
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
     seen: object = None
     token: int = 0
@@ -204,7 +204,7 @@ class CheckpointTask:
         made = self._watched.get((resource, checkpoint.id))
         if made is None:
             made = self._watched[resource, checkpoint.id] = _WatchedTree(
-                DiskWork(f"the disk of {checkpoint.path}", DISK_TIMEOUT_S)
+                DiskExecutor(f"the disk of {checkpoint.path}", DISK_TIMEOUT_S)
             )
         return made
 

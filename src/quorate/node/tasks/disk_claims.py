@@ -21,7 +21,7 @@ from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
 from quorate.node.tasks.checkpoint_store import owner_guards
 from quorate.ports.store import OutcomeUnknown, Store
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.threads import in_thread
 from quorate.wire.program_requests import DONE, ProgramAnswer, refusal
 
@@ -64,7 +64,7 @@ async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, s
 async def claim_problems(store: Store, device: str) -> tuple[Problem, ...]:
     """Return a problem if a resource has claimed a device that should become the quorum disk. Raises StoreError."""
     try:
-        uuid = await DiskWork(device, STORE_TIMEOUT_S).run(lambda: disk_ids.read_tag(device, "UUID"))
+        uuid = await DiskExecutor(device, STORE_TIMEOUT_S).run(lambda: disk_ids.read_tag(device, "UUID"))
     except (OSError, DiskNotResponding):
         return ()  # the check of the storage refuses a disk that cannot be read
     users, _ = await _read(store)

@@ -19,7 +19,7 @@ from quorate.model.base import replace
 from quorate.model.quorum.store_member import FullDisk
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.context import NodeContext
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.threads import in_thread
 
 CHECK_INTERVAL_S: Final = 10.0
@@ -83,7 +83,7 @@ class DiskSpaceTask:
 
     def __init__(self, context: NodeContext, types: Callable[[], TypeCatalogue]) -> None:
         self._context, self._types = context, types
-        self._work: dict[tuple[Path, ...], DiskWork] = {}
+        self._work: dict[tuple[Path, ...], DiskExecutor] = {}
         self.full: tuple[FullDisk, ...] = ()
 
     async def run(self) -> None:
@@ -111,7 +111,7 @@ class DiskSpaceTask:
     async def _check(self, directories: tuple[Path, ...], resource: str, enough_bytes: int) -> list[FullDisk]:
         """Return the full disks of some directories. A hung disk keeps its last result, and blocks only one thread."""
         before = [disk for disk in self.full if disk.resource == resource and Path(disk.folder) in directories]
-        work = self._work.setdefault(directories, DiskWork(str(directories[0]), DISK_TIMEOUT_S))
+        work = self._work.setdefault(directories, DiskExecutor(str(directories[0]), DISK_TIMEOUT_S))
         try:
             found = await work.run(lambda: full_disks(directories, [disk.folder for disk in before], enough_bytes))
         except DiskNotResponding:

@@ -72,7 +72,7 @@ class IncidentTask:
         return any(recorder.in_progress or recorder.ended for recorder in recorders)
 
     def _update(self, on_change: Collection[str] | None) -> None:
-        with self._context.supervisor.contained("incidents"):  # what has ended is still recorded
+        with self._context.supervisor.catch_errors("incidents"):  # what has ended is still recorded
             self._recorder.update(self._view, on_change, self._now_s(), self._context.wall_time_s())
             self._moves.update(self._view, on_change, self._now_s())
 

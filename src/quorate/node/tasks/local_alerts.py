@@ -29,7 +29,7 @@ from quorate.node.tasks.alerts import TICK_S, build_message, cluster_name, deliv
 from quorate.node.tasks.local_copy import read_store_snapshot
 from quorate.ports.alerts import AlertSender
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 
 DISK_TIMEOUT_S: Final = 2.0
 _FILE_ERRORS: Final = (OSError, DiskNotResponding, CorruptData)
@@ -57,7 +57,7 @@ class LocalAlertTask:
         self._causes, self._cannot_record, self._is_stopping = causes, cannot_record, is_stopping
         self._started_s = started_s
         self._state = self._in_run = self._on_disk = LocalAlerts()
-        self._run, self._disk = (DiskWork(str(one), DISK_TIMEOUT_S) for one in (self._paths.run, self._paths.state))
+        self._run, self._disk = (DiskExecutor(str(one), DISK_TIMEOUT_S) for one in (self._paths.run, self._paths.state))
         self._snapshot_receivers: list[AlertReceiver] | None = None
         """The receivers in this node's store snapshot; None until they are needed."""
         self._keys, self._keys_read_for = b"", list[AlertReceiver]()
@@ -105,7 +105,9 @@ class LocalAlertTask:
     def _alert(self, trouble: str, now_s: float, age_s: float) -> Alert:
         context, wall_s, name = self._context, self._context.wall_time_s(), self._context.own_spec().name
         cause = None
-        with context.supervisor.contained("causes of an alert"):  # the same error can have stopped the ordinary alerts
+        with context.supervisor.catch_errors(
+            "causes of an alert"
+        ):  # the same error can have stopped the ordinary alerts
             errors = (one for one in self._causes() if one.severity is Severity.ERROR)
             cause = min(errors, key=lambda one: one.code not in STORE_OUTAGE_CODES, default=None)
         others = [spec for spec in context.nodes() if spec.node != context.node]

@@ -27,7 +27,7 @@ from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.wire.backup_archive import read_archive
 
 START_DELAY_S: Final = 5.0
@@ -57,7 +57,7 @@ class StoreSnapshotTask:
         unknown."""
         self._archived: tuple[Path, BackupManifest] | None = None
         self._compared = False
-        self._disk = DiskWork(f"the disk of {path}", DISK_TIMEOUT_S)
+        self._disk = DiskExecutor(f"the disk of {path}", DISK_TIMEOUT_S)
 
     async def run(self) -> None:
         """Write a snapshot after store changes, with pauses in between. Never returns."""

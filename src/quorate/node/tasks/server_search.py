@@ -9,7 +9,7 @@ from quorate.files.processes import Process, is_managed, processes_of, read_proc
 from quorate.node.log import log
 from quorate.resources.server_processes import FINDERS, FoundServer, ServerKey, user_ids
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 
 USER_CACHE_TTL_S: Final = 60.0
 """How long user IDs are cached, because each lookup can query an LDAP server."""
@@ -22,7 +22,7 @@ class ServerSearch:
         self.has_failed = False
         """True if the last search failed or timed out."""
         self._kind, self._sentinel = kind, sentinel
-        self._thread = DiskWork("a disk or the user database", timeout_s)
+        self._thread = DiskExecutor("a disk or the user database", timeout_s)
         self._users: dict[tuple[str, ...], set[int]] = {}
         self._users_until_s = 0.0
         self._processes: dict[tuple[int, int, int], Process | None] = {}

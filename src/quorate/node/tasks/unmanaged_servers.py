@@ -30,7 +30,7 @@ from quorate.resources.postgresql.manifest import MANIFEST as POSTGRESQL
 from quorate.resources.redis.manifest import MANIFEST as REDIS
 from quorate.resources.server_processes import FINDERS, FoundServer, ServerKey
 from quorate.runtime.clock import boot_time_s
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.threads import in_thread
 from quorate.wire.lease_page import LeaseReader
 
@@ -75,7 +75,7 @@ class UnmanagedServerTask:
         self._watches: Mapping[str, WatchedServer] = {}
         self._must_save, self._must_report = asyncio.Event(), asyncio.Event()
         self._searches = {kind: ServerSearch(kind, sentinel, search_timeout_s) for kind in FINDERS}
-        self._disk = DiskWork("the disk of this node", search_timeout_s)
+        self._disk = DiskExecutor("the disk of this node", search_timeout_s)
         self._joins_until_s: float | None = None
         self._seen = set[str]()
         self._guarded: dict[str, str] = {}

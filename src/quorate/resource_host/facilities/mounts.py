@@ -35,7 +35,7 @@ from quorate.resource_host.facilities.holdings import HandlesClient
 from quorate.resource_host.facilities.stored_values import refusal_message
 from quorate.resource_host.outages import OutageDetector
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
@@ -95,7 +95,7 @@ class HostedMounts(Mounts):
         disks = {}
         for device in devices:
             try:
-                disks[device] = await DiskWork(device, disk_ids.TIMEOUT_S).run(
+                disks[device] = await DiskExecutor(device, disk_ids.TIMEOUT_S).run(
                     partial(disk_ids.read_tag, device, "UUID")
                 )
             except (OSError, DiskNotResponding) as problem:
@@ -360,7 +360,7 @@ async def find_source(name: str) -> str:
 
 async def diagnose_content(device: str, wanted: str) -> str:
     """Describe what a disk contains instead of the expected file system, and the remedy. Return "" if it matches."""
-    work = DiskWork(device, disk_ids.TIMEOUT_S)
+    work = DiskExecutor(device, disk_ids.TIMEOUT_S)
     try:
         found = await work.run(partial(disk_ids.read_tag, device, "TYPE"))
         partition_table = "" if found else await work.run(partial(disk_ids.read_tag, device, "PTTYPE"))
@@ -465,7 +465,7 @@ async def _run(*argv: str, descriptors: tuple[int, ...] = ()) -> str:
         errors="in output",
         descriptors=descriptors,
         leaves_children=True,
-        must_die=True,  # otherwise the mount could appear after the resource has stopped
+        must_reap=True,  # otherwise the mount could appear after the resource has stopped
     ).run()
     if result.status is None:
         return f"{argv[0]} {result.summary}"

@@ -15,7 +15,7 @@ from quorate.model.resources.health_check import CheckResult, CommandCheck, Http
 from quorate.resource_host.outages import OutageDetector
 from quorate.resource_host.type_code import RateLimiter, safe_text
 from quorate.runtime.clock import boot_time_s, paused_s, running_time_s
-from quorate.runtime.service_checks import connect_to, failure_reason, request_from
+from quorate.runtime.service_checks import failure_reason, probe_http, probe_tcp
 from quorate.runtime.tasks import start_supervised
 from quorate.sdk.facilities import FacilityError, Processes, Program
 from quorate.wire.host_channel import Open
@@ -113,10 +113,10 @@ async def _check(spec: Open, processes: Processes) -> None:
         case None:
             raise HealthCheckFailed("the check has a wrong form")
         case HttpCheck(url):
-            if problem := await request_from(url, 2 * spec.health_check_timeout_ms / 1000):  # our timeout is first
+            if problem := await probe_http(url, 2 * spec.health_check_timeout_ms / 1000):  # our timeout is first
                 raise HealthCheckFailed(problem)
         case TcpCheck(host, port):
-            await connect_to(host, port)
+            await probe_tcp(host, port)
         case CommandCheck(arguments):
             await _run(Program(arguments=arguments, user=spec.health_check_user, uses_cluster=False), spec, processes)
         case _ as unreachable:

@@ -8,7 +8,7 @@ from typing import Final
 from quorate.files.path_uses import CHECKED_BEFORE_START, path_refusal
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest
-from quorate.runtime.disk_work import DiskWork
+from quorate.runtime.disk_work import DiskExecutor
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
 DISK_TIMEOUT_S: Final = 30.0
@@ -19,7 +19,7 @@ class SafePaths:
 
     def __init__(self, manifest: Manifest) -> None:
         self._definitions = manifest.properties
-        self._disk = DiskWork("its disk", DISK_TIMEOUT_S)
+        self._disk = DiskExecutor("its disk", DISK_TIMEOUT_S)
 
     async def require(self, values: Mapping[str, PropertyValue]) -> None:
         """Raise CannotComeOnlineHere if root must not use a path. Directory ownership can differ between nodes."""

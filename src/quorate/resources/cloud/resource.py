@@ -160,7 +160,7 @@ class CloudAddress(ResourceType):
             entries = (*settings.environment, *map(str, secrets if isinstance(secrets, list) else ()))
             given = dict(entry.split("=", 1) for entry in entries) | ({"HCLOUD_TOKEN": str(token)} if token else {})
             if given.keys().isdisjoint(STANDARD_VARIABLES):  # a proxy of the resource replaces that of the node
-                given |= Proxy.of_node().for_programs()
+                given |= Proxy.from_environment().for_programs()
             program = Program(
                 arguments=tuple(argv), environment={**environment, **given}, user=settings.user, uses_cluster=False
             )

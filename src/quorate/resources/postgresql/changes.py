@@ -20,7 +20,7 @@ from quorate.resources.postgresql.statements import PENDING_RESTART
 from quorate.resources.postgresql.tls import RESTART_SETTINGS
 from quorate.resources.postgresql.trial import dry_run_command, parse_dry_run, static_errors
 from quorate.runtime.clock import running_time_s
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 
 RESTART_PROPERTIES: Final = ("data_folder", "program_folder", "user", "port", "logical_replication")
 """The properties that need a restart, although PostgreSQL does not flag them as `pending_restart`."""
@@ -84,7 +84,7 @@ class Reconfigurer:
         self._due_s = 0.0
         self._program: object = None
         self._file, self._saved = file, _SavedState()
-        self._disk = DiskWork("the disk of the node", STATE_TIMEOUT_S)
+        self._disk = DiskExecutor("the disk of the node", STATE_TIMEOUT_S)
 
     async def before_start(self, wanted: Settings) -> Settings:
         """Return the properties to start with: the desired ones, or the last known good ones if those were rejected.

@@ -22,7 +22,7 @@ from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.programs import NoBinaries, find_bindir
 from quorate.resources.postgresql.server import DEFAULT_SOCKET_DIRECTORY, STANDBY_MARKER
 from quorate.resources.postgresql.tls import custom_tls_files
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
 T = TypeVar("T")
@@ -63,7 +63,7 @@ class Directories:
         """The major version of these data. Empty if there are none."""
         self._found_for: tuple[str, str] | None = None
         self._id = resource_id
-        self._disk = DiskWork("the disk of PostgreSQL", DISK_TIMEOUT_S, is_shared=is_shared)
+        self._disk = DiskExecutor("the disk of PostgreSQL", DISK_TIMEOUT_S, is_shared=is_shared)
 
     def for_tasks(self) -> Directories:
         """Return a second instance with its own thread, so that background work never makes a health check fail."""

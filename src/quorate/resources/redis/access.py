@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.paths import locate_file, write_file
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.sdk.authority import Credentials
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 
@@ -69,7 +69,7 @@ class KeyFiles:
 
     def __init__(self, resource_id: str) -> None:
         self._directory = RUN_DIRECTORY / resource_id
-        self._disk = DiskWork(f"the disk of {RUN_DIRECTORY}", DISK_TIMEOUT_S)
+        self._disk = DiskExecutor(f"the disk of {RUN_DIRECTORY}", DISK_TIMEOUT_S)
         self._may_exist = True
         self.ca_file: Final = f"{self._directory}/authorities.pem"
         self.certificate_file: Final = f"{self._directory}/replica.pem"

@@ -29,7 +29,7 @@ from quorate.resources.replicated_disk.device import Device, LocalState
 from quorate.resources.replicated_disk.manifest import Settings
 from quorate.resources.replicated_disk.pair import Position
 from quorate.runtime.child_programs import ChildProgram
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
@@ -308,9 +308,9 @@ async def _in_kernel(work: Callable[[], None]) -> None:
 
 
 @cache
-def _work_on(disk: str) -> DiskWork:
+def _work_on(disk: str) -> DiskExecutor:
     """Return the single I/O worker of a disk. A call that hangs forever would take down the whole resource host."""
-    return DiskWork(disk, PROGRAM_TIMEOUT_S)
+    return DiskExecutor(disk, PROGRAM_TIMEOUT_S)
 
 
 async def _on_disk(work: Callable[[str], T], disk: str) -> T:
@@ -341,7 +341,7 @@ async def run(*argv: str, timeout_s: float = PROGRAM_TIMEOUT_S) -> str:
     """Run a system program, and return its output. Raises ResourceProblem."""
     program, path = Path(argv[0]).name, {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     try:
-        result = await ChildProgram(argv, timeout_s=timeout_s, environment=path, must_die=True).run()
+        result = await ChildProgram(argv, timeout_s=timeout_s, environment=path, must_reap=True).run()
     except FileNotFoundError:
         package = {"mkfs.xfs": "xfsprogs", "mkfs.ext4": "e2fsprogs", "modprobe": "kmod"}.get(program, "drbd-utils")
         raise CannotComeOnlineHere(f"the program {program} is missing: {install_hint(package)}") from None

@@ -28,7 +28,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.resources.packages import install_hint
 from quorate.resources.sandboxed_service import SandboxedService
 from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, ServerPorts, bind_error
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import ShellScript, read_script, shell_command
 from quorate.runtime.threads import in_thread
@@ -226,7 +226,7 @@ class FileShare(SandboxedService):
         """Create the server's state directory on the disk, and write its configuration. Return that file's path."""
         directory = str(self.context.properties["folder"])
         try:
-            return await DiskWork(f"the disk of {directory}", DISK_TIMEOUT_S).run(
+            return await DiskExecutor(f"the disk of {directory}", DISK_TIMEOUT_S).run(
                 lambda: self._write_beside(Path(directory))
             )
         except (OSError, DiskNotResponding) as problem:

@@ -17,7 +17,7 @@ from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.programs import NoBinaries, find_bindir
 from quorate.resources.postgresql.server import STANDBY_MARKER, Server
 from quorate.resources.server_processes import ServerKey, find_server
-from quorate.runtime.disk_work import DiskNotResponding, DiskWork
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.replicated_type import Adoption
 from quorate.sdk.resource_type import ResourceFailed
@@ -43,7 +43,7 @@ class DataAdopter:
 
     def __init__(self, directories: Directories, server: Server) -> None:
         self._directories, self._server = directories, server
-        self._disk = DiskWork("the disk of PostgreSQL", DISK_TIMEOUT_S, is_shared=True)
+        self._disk = DiskExecutor("the disk of PostgreSQL", DISK_TIMEOUT_S, is_shared=True)
 
     async def run_io(self, work: Callable[[], T]) -> T:
         """Run blocking disk I/O in a thread, and return its result."""
