@@ -14,7 +14,7 @@ class DestroyRequest(Value, frozen=True, kw_only=True):
     force: bool = False
 
 
-class GivenCertificate(Value, frozen=True, kw_only=True):
+class CustomCertificate(Value, frozen=True, kw_only=True):
     """The request to use a custom TLS certificate at the cluster address. Both fields are in PEM format."""
 
     certificate: str

@@ -26,7 +26,7 @@ from quorate.model.resources.workload import (
 from quorate.model.shared_keys import KeyRotation
 from quorate.node.keys.certificate_signer import sign_for_cluster
 from quorate.schema.changes import NewName, PropertyChange
-from quorate.schema.cluster import GivenCertificate
+from quorate.schema.cluster import CustomCertificate
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest
 from quorate.schema.nodes import EvictRequest
 
@@ -133,7 +133,7 @@ async def made_certificate(world: NodeInMemory) -> None:
 
 def given(world: NodeInMemory, *names: str) -> Command:
     text, key = sign_for_cluster(world.signer._file_paths.pki, names)
-    request = GivenCertificate(certificate=text, key=key)
+    request = CustomCertificate(certificate=text, key=key)
     assert pki.is_key_pair(text.encode(), key.encode())
     return lambda view, change_context: certificate.use_custom_certificate(view, request, change_context)
 

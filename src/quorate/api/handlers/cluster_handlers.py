@@ -27,7 +27,7 @@ from quorate.runtime.threads import in_thread
 from quorate.schema import objects as views
 from quorate.schema.availability import AvailabilityList
 from quorate.schema.changes import ChangeResponse, PropertyChange
-from quorate.schema.cluster import DestroyRequest, GivenCertificate
+from quorate.schema.cluster import CustomCertificate, DestroyRequest
 from quorate.schema.dependencies import DependencyResponse
 from quorate.schema.fencing import NewFenceDevice
 from quorate.schema.incidents import IncidentList
@@ -67,7 +67,7 @@ async def change_cluster(call: Call[PropertyChange]) -> ChangeResponse:
     return await with_path_warning(response, CLUSTER_PROPERTIES, {one.name: value for one, value in given if one})
 
 
-async def use_given_certificate(call: Call[GivenCertificate]) -> ChangeResponse:
+async def use_given_certificate(call: Call[CustomCertificate]) -> ChangeResponse:
     """Use a site-provided certificate for the cluster's virtual IP."""
     if not call.context.signer.key_matches(call.body.certificate, call.body.key):
         raise Refused([error("site_certificate_unusable", where="certificate")])

@@ -23,7 +23,7 @@ from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.records import guard
 from quorate.model.shared_keys import split_pem_bundle
 from quorate.ports.secret_keys import SecretKeys
-from quorate.schema.cluster import ClusterCertificateView, GivenCertificate
+from quorate.schema.cluster import ClusterCertificateView, CustomCertificate
 
 RENEW_BEFORE_S: Final = 60 * 86_400.0
 """Seconds before expiry at which a certificate is renewed, or at which the cluster warns."""
@@ -74,7 +74,7 @@ def _leaf_certificate(certificate: str) -> Certificate:
 
 
 def use_custom_certificate(
-    view: ClusterView, request: GivenCertificate, change_context: ChangeContext
+    view: ClusterView, request: CustomCertificate, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
     """Use a custom certificate at the cluster address. Raises Refused.
 

@@ -117,7 +117,7 @@ def tls_certificate(session: Session, certificate: str | None, key: str | None, 
     """
     from quorate.cli.secret_files import read_secret
     from quorate.model.problems import Refused, error
-    from quorate.schema.cluster import ClusterCertificateView, GivenCertificate
+    from quorate.schema.cluster import ClusterCertificateView, CustomCertificate
 
     if not replace:
         session.only_reads("without --replace", "certificate", "key", "automatic")
@@ -127,7 +127,7 @@ def tls_certificate(session: Session, certificate: str | None, key: str | None, 
     if certificate is None or key is None:
         session.finish(session.change("DELETE", "cluster", "certificate"), "the cluster makes its certificate itself")
     texts = ["\n".join(read_secret(name, path)) + "\n" for name, path in (("CERTIFICATE", certificate), ("KEY", key))]
-    request = GivenCertificate(certificate=texts[0], key=texts[1])
+    request = CustomCertificate(certificate=texts[0], key=texts[1])
     session.finish(session.change("PUT", "cluster", "certificate", body=request), "the certificate is used")
 
 
