@@ -25,11 +25,11 @@ class OutsideProcess:
     def __init__(self, pid: int, program: str) -> None:
         """Open the process. `program` is its name in messages. Raise OSError or OverflowError if there is none."""
         self.pid, self.program = pid, program
-        self._handle = os.pidfd_open(pid)
+        self._pidfd = os.pidfd_open(pid)
 
     def close(self) -> None:
         """Close the pidfd."""
-        os.close(self._handle)
+        os.close(self._pidfd)
 
     async def end(self, stop_signal: signal.Signals, grace_s: float) -> None:
         """Send `stop_signal` to the process, and kill it after the grace period.
@@ -38,7 +38,7 @@ class OutsideProcess:
         """
         try:
             for number, timeout_s in ((stop_signal, grace_s), (signal.SIGKILL, KILL_LIMIT_S)):
-                signal.pidfd_send_signal(self._handle, number)  # noqa: TID251 - see above
+                signal.pidfd_send_signal(self._pidfd, number)  # noqa: TID251 - see above
                 if await self._wait_for_exit(timeout_s):
                     return
         except ProcessLookupError:
@@ -52,7 +52,7 @@ class OutsideProcess:
     async def _wait_for_exit(self, limit_s: float) -> bool:
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + limit_s
-        while not select.select([self._handle], [], [], 0)[0]:
+        while not select.select([self._pidfd], [], [], 0)[0]:
             if loop.time() >= deadline_s:
                 return False
             await asyncio.sleep(CHECK_INTERVAL_S)

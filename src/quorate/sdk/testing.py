@@ -135,7 +135,7 @@ async def run_checks(kind: type[ResourceType], properties: Mapping[str, Property
         return (*checks, Check("all other rules", "not checked, because the class cannot be used"))
     try:
         await _add_checks(kind, properties, checks)
-    except _NoReturn as fault:
+    except _TimedOut as fault:
         checks.append(Check(fault.rule, str(fault)))
         checks.append(Check("all other rules", "not checked, because a method did not return"))
     return tuple(checks)
@@ -149,7 +149,7 @@ def _method_faults(kind: type[ResourceType]) -> Iterator[str]:
             yield f"the method {name} must begin with `async def`"
 
 
-class _NoReturn(Exception):
+class _TimedOut(Exception):
     """Raised if a type's method timed out, so that further checks would only waste time."""
 
     def __init__(self, rule: str, what: str) -> None:
@@ -180,8 +180,8 @@ def end_if_blocked(limit_s: float) -> Iterator[None]:
         signal.signal(signal.SIGALRM, previous)
 
 
-async def _in_time(rule: str, calls: str, work: Awaitable[T]) -> T:
-    """Await `work` and return its result. Raise `_NoReturn` if it times out or blocks the event loop."""
+async def _with_timeout(rule: str, calls: str, work: Awaitable[T]) -> T:
+    """Await `work` and return its result. Raise `_TimedOut` if it times out or blocks the event loop."""
     try:
         with end_if_blocked(BLOCK_LIMIT_S):
             async with asyncio.timeout(CHECK_LIMIT_S):
@@ -191,15 +191,15 @@ async def _in_time(rule: str, calls: str, work: Awaitable[T]) -> T:
             f"did not return within {CHECK_LIMIT_S:g} s; if it waits for its program, use `quorate resource type check "
             "--lab`"
         )
-        raise _NoReturn(rule, f"{calls}: {words}") from None
+        raise _TimedOut(rule, f"{calls}: {words}") from None
     except Blocked:
         words = "a method blocks, and would stop all resources of its process; use await for everything that takes time"
-        raise _NoReturn(rule, f"{calls}: {words}") from None
+        raise _TimedOut(rule, f"{calls}: {words}") from None
 
 
 async def _add_checks(kind: type[ResourceType], properties: Mapping[str, PropertyValue], checks: list[Check]) -> None:
     async def expect(rule: str, world: World, calls: str, is_expected: Callable[[Outcome], bool]) -> None:
-        outcome = await _in_time(rule, calls, run_calls(kind, properties, world, *calls.split()))
+        outcome = await _with_timeout(rule, calls, run_calls(kind, properties, world, *calls.split()))
         checks.append(Check(rule, "" if is_expected(outcome) else f"{calls}: {outcome.words}"))
 
     def nothing_left(outcome: Outcome) -> bool:
@@ -237,7 +237,7 @@ async def _add_checks(kind: type[ResourceType], properties: Mapping[str, Propert
     await expect("terminate changes nothing if the resource is offline", World(), "open terminate terminate", succeeded)
     await expect("offline changes nothing if the resource is offline", World(), "open offline offline close", succeeded)
     rule = "a second online changes nothing"
-    once = (await _in_time(rule, "open online", run_calls(kind, properties, World(), "open", "online"))).world
+    once = (await _with_timeout(rule, "open online", run_calls(kind, properties, World(), "open", "online"))).world
     await expect(rule, World(), "open online online", lambda o: succeeded(o) and o.world == once)
     await expect(
         "the resource can come online again", World(), "open online offline online is_alive", lambda o: o.answer is True
@@ -269,10 +269,10 @@ async def _add_checks(kind: type[ResourceType], properties: Mapping[str, Propert
     )
     rule = "terminate works during online"
     try:
-        survives = await _in_time(rule, "online", _survives_interruption(kind, properties))
+        survives = await _with_timeout(rule, "online", _survives_interruption(kind, properties))
         fault = "" if survives else "something was left on the node"
     except Exception as problem:
-        if isinstance(problem, _NoReturn):
+        if isinstance(problem, _TimedOut):
             raise
         fault = f"raised {type(problem).__name__}: {problem}"
     checks.append(Check(rule, fault))
