@@ -17,11 +17,11 @@ from quorate.control.cluster.sessions import create_session, new_session, token_
 from quorate.control.groups.group import delete_group, start_group, stop_group
 from quorate.model import keys
 from quorate.schema.objects import ClusterStatus, WhoAmI
-from quorate.web.budgets import MAX_CHARGE_S, Budgets
-from quorate.web.cluster_now import ClusterNow
-from quorate.web.live import Live
+from quorate.web.budgets import MAX_CHARGE_S, ViewBudgets
+from quorate.web.cluster_now import StatusCache
+from quorate.web.live import LiveUpdates
 from quorate.web.service import DaemonClient
-from quorate.web.views import Views
+from quorate.web.views import ViewCache
 
 SESSION = "a session"
 
@@ -53,7 +53,7 @@ async def test_page_does_not_look_live_after_an_error_has_ended_the_stream_of_ch
     tmp_path: Path, hidden_faults: Callable[[], str]
 ) -> None:
     async with DaemonClient(tmp_path / "console.sock") as service:
-        live = Live(service)
+        live = LiveUpdates(service)
         events = live.follow(SESSION, lambda _: float("no number"))
         assert [await anext(events) for _ in range(3)][-1].startswith(b"event: silent")
         await live.stop()
@@ -63,7 +63,7 @@ async def test_page_does_not_look_live_after_an_error_has_ended_the_stream_of_ch
 @pytest.mark.slow
 async def test_stream_of_an_open_page_ends_with_its_session(world: NodeInMemory, tmp_path: Path) -> None:
     async with DaemonClient(tmp_path / "console.sock") as service, asyncio.timeout(60):
-        live = Live(service)
+        live = LiveUpdates(service)
         events = live.follow(SESSION, lambda _: 0.0)
         while not (await anext(events)).startswith(b"event: changed"):
             pass
@@ -77,9 +77,9 @@ async def test_changed_group_is_shown_without_the_whole_status_and_a_deleted_one
     world: NodeInMemory, tmp_path: Path
 ) -> None:
     async with DaemonClient(tmp_path / "console.sock") as service:
-        budgets = Budgets()
-        views = Views(service, budgets, lambda: None)
-        now, changes = ClusterNow(service, views, budgets), service.changes(SESSION)
+        budgets = ViewBudgets()
+        views = ViewCache(service, budgets, lambda: None)
+        now, changes = StatusCache(service, views, budgets), service.changes(SESSION)
         assert await anext(changes) is None
 
         async def shown() -> ClusterStatus:
@@ -88,7 +88,7 @@ async def test_changed_group_is_shown_without_the_whole_status_and_a_deleted_one
         first = await shown()
         await run(world, lambda view, context: stop_group(view, "web", context))
         await world.assign("web", 3, 2)
-        while now.note(await anext(changes)) or world.view.position.revision > now.told[1]:
+        while now.record_change(await anext(changes)) or world.view.position.revision > now.notified[1]:
             pass
         second, whole = await shown(), await service.read(SESSION, "/v1/cluster", ClusterStatus)
         assert second.groups == whole.groups != first.groups
@@ -98,7 +98,7 @@ async def test_changed_group_is_shown_without_the_whole_status_and_a_deleted_one
         assert second.as_of.revision == first.as_of.revision < whole.as_of.revision, "only the group was asked for"
         await world.report_desired_states("web")
         await run(world, lambda view, context: delete_group(view, "web", context, with_resources=True))
-        while now.note(await anext(changes)) or world.view.position.revision > now.told[1]:
+        while now.record_change(await anext(changes)) or world.view.position.revision > now.notified[1]:
             pass
         assert [group.name for group in (await shown()).groups] == ["db"]
         views.close()
@@ -108,8 +108,8 @@ async def test_costly_view_stays_old_for_a_while_and_then_the_pages_are_told(
     world: NodeInMemory, tmp_path: Path
 ) -> None:
     async with DaemonClient(tmp_path / "console.sock") as service:
-        budgets, renewals = Budgets(), asyncio.Queue[None]()
-        views = Views(service, budgets, lambda: renewals.put_nowait(None))
+        budgets, renewals = ViewBudgets(), asyncio.Queue[None]()
+        views = ViewCache(service, budgets, lambda: renewals.put_nowait(None))
 
         async def groups() -> int:
             me = await service.read(SESSION, "/v1/me", WhoAmI)
@@ -117,7 +117,7 @@ async def test_costly_view_stays_old_for_a_while_and_then_the_pages_are_told(
 
         assert await groups() == 2
         now_s = asyncio.get_running_loop().time()
-        budgets.add(("/v1/cluster",), now_s - MAX_CHARGE_S, now_s)
+        budgets.charge(("/v1/cluster",), now_s - MAX_CHARGE_S, now_s)
         await make_group(world, "new")
         assert (await groups(), await groups(), renewals.qsize()) == (2, 2, 0)
         leap(budgets.wait_s("/v1/cluster"))

@@ -23,7 +23,7 @@ from quorate.output.service_templates import TEMPLATES
 from quorate.ports.worker import by_reference
 from quorate.schema.support import ResourceLog, ResourceLogRequest
 from quorate.web.pages.remedies import remedy_of
-from quorate.web.pages.settings import GENERAL, read_value, section_of, shown_value
+from quorate.web.pages.settings import GENERAL, format_value, parse_value, section_of
 
 __all__ = ["browser"]
 PAGES = ("/", "/groups", "/groups/web", "/resources/web%2Fsite", "/nodes", "/nodes/node1", "/nodes/node2", "/quorum")
@@ -240,8 +240,8 @@ async def test_user_is_added_changed_and_revoked(admin: Browser) -> None:
 
 
 def test_entry_of_a_list_keeps_its_comma_when_another_entry_is_added() -> None:
-    shown = shown_value(["search_path=app,public"])
-    assert read_value("strings", f"{shown}, work_mem=8MB") == ["search_path=app,public", "work_mem=8MB"]
+    shown = format_value(["search_path=app,public"])
+    assert parse_value("strings", f"{shown}, work_mem=8MB") == ["search_path=app,public", "work_mem=8MB"]
 
 
 async def test_fence_device_is_added_tested_changed_used_and_deleted(admin: Browser) -> None:

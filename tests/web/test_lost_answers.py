@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 
 from quorate.schema.objects import WhoAmI
-from quorate.web.service import DaemonClient, NotDone
+from quorate.web.service import DaemonClient, RequestFailed
 
 MOVE = ("a session", "POST", "/v1/groups/web/move")
 
 
 async def problem_of(request: Awaitable[object]) -> str:
-    with pytest.raises(NotDone) as raised:
+    with pytest.raises(RequestFailed) as raised:
         await request
     (problem,) = raised.value.problems
     return problem.code

@@ -35,31 +35,31 @@ from quorate.schema.incidents import IncidentList, IncidentView
 from quorate.schema.networks import PathMatrix
 from quorate.schema.objects import GroupView, InterfaceList, NodeView, PlacesList, ResourceView, WhoAmI
 from quorate.schema.quorum import LossResponse, QuorumView
-from quorate.web.budgets import Budgets
-from quorate.web.changing import Changing
-from quorate.web.cluster_now import ClusterNow
+from quorate.web.budgets import ViewBudgets
+from quorate.web.changing import ChangePages
+from quorate.web.cluster_now import StatusCache
 from quorate.web.dialogs import WAIT_S, Dialogs
 from quorate.web.health_pages import HealthPages
-from quorate.web.live import Live
-from quorate.web.logs import last_lines, read_log
+from quorate.web.live import LiveUpdates
+from quorate.web.logs import log_tail, read_log
 from quorate.web.pages.dialog import undo_path
-from quorate.web.pages.find import find, find_act, find_page, find_settings, owner_of_settings
-from quorate.web.pages.groups import group_page, group_rows, has_columns
+from quorate.web.pages.find import find, find_action, find_page, find_settings, split_settings_query
+from quorate.web.pages.groups import group_page, group_rows, has_node_columns
 from quorate.web.pages.long_lists import AFTER, MAX_ROWS, page_links
 from quorate.web.pages.networks import networks_page
 from quorate.web.pages.nodes import node_page, node_rows
-from quorate.web.pages.overview import in_trouble, offline_by_request, overview
+from quorate.web.pages.overview import offline_by_request, overview, problem_groups
 from quorate.web.pages.quorum import quorum_page
 from quorate.web.pages.resources import resource_page
 from quorate.web.pages.settings import setting_row, value_changes
-from quorate.web.pages.trouble import Trouble, culprit, group_trouble, shown_log
-from quorate.web.protection import LimitedBodies, SafeHeaders, comes_from_own_page, read_form
-from quorate.web.results import Results
-from quorate.web.screen import Screen
-from quorate.web.service import DaemonClient, NotDone, or_no_changes, or_none
+from quorate.web.pages.trouble import ProblemPanel, failed_resource, group_panel, log_excerpt
+from quorate.web.protection import BodyLimitMiddleware, SecurityHeadersMiddleware, passes_csrf_check, read_form
+from quorate.web.results import RecentResults
+from quorate.web.screen import Renderer
+from quorate.web.service import DaemonClient, RequestFailed, history_or_empty, view_or_none
 from quorate.web.setup_pages import SetupPages
-from quorate.web.signing_in import SigningIn, session_of
-from quorate.web.views import Views
+from quorate.web.signing_in import SignInPages, session_of
+from quorate.web.views import ViewCache
 from quorate.web.wizards import Wizards
 
 Page = Callable[[Request, str], Awaitable[Response]]
@@ -73,21 +73,21 @@ class Console:
     """
 
     def __init__(self, daemon: DaemonClient, wait_s: float = WAIT_S) -> None:
-        self._daemon, budgets = daemon, Budgets()
-        self._live = Live(daemon)
-        self._views = Views(daemon, budgets, self._live.changed)
-        self._now = ClusterNow(daemon, self._views, budgets)
-        results = self._results = Results(self._live.changed)
-        self._screen = Screen(daemon, self._views, self._now, results)
-        self._signing_in = SigningIn(daemon, self._screen)
-        self._health = HealthPages(daemon, self._screen, self._views, results)
-        dialogs = Dialogs(daemon, self._screen.show, results, wait_s)
-        self._changing = Changing(daemon, self._screen, dialogs, Wizards(daemon, dialogs, self._screen.show))
-        self._setup = SetupPages(daemon, self._screen, self._changing)
+        self._daemon, budgets = daemon, ViewBudgets()
+        self._live = LiveUpdates(daemon)
+        self._views = ViewCache(daemon, budgets, self._live.changed)
+        self._status = StatusCache(daemon, self._views, budgets)
+        results = self._results = RecentResults(self._live.changed)
+        self._renderer = Renderer(daemon, self._views, self._status, results)
+        self._sign_in_pages = SignInPages(daemon, self._renderer)
+        self._health = HealthPages(daemon, self._renderer, self._views, results)
+        dialogs = Dialogs(daemon, self._renderer.show, results, wait_s)
+        self._change_pages = ChangePages(daemon, self._renderer, dialogs, Wizards(daemon, dialogs, self._renderer.show))
+        self._setup = SetupPages(daemon, self._renderer, self._change_pages)
 
     def app(self) -> Starlette:
         """Return the Starlette application."""
-        static, changing = StaticFiles(directory=Path(__file__).parent / "static"), self._changing
+        static, changing = StaticFiles(directory=Path(__file__).parent / "static"), self._change_pages
         health, setup = self._health, self._setup
         return Starlette(
             routes=[
@@ -105,7 +105,7 @@ class Console:
                 *self._dialog("/fencing/add", changing.set_device),
                 *self._dialog("/fencing/{id}/change", changing.set_device),
                 *self._dialog("/fencing/{id}/delete", changing.delete_device),
-                *self._dialog("/cluster/{verb}", changing.act_on_cluster),
+                *self._dialog("/cluster/{verb}", changing.run_cluster_action),
                 Route("/settings", self._page(setup.settings)),
                 Route("/settings/{kind}/{name}", self._page(setup.settings)),
                 *self._dialog("/settings/{kind}/{name}/{property}", changing.change_setting),
@@ -125,7 +125,7 @@ class Console:
                 *self._dialog("/alerts/{id}/change", changing.change_receiver),
                 *self._dialog("/alerts/{id}/delete", changing.delete_receiver),
                 Route("/drills", self._page(health.drills)),
-                *self._dialog("/drills/begin/{kind}", changing.begin_drill),
+                *self._dialog("/drills/begin/{kind}", changing.start_drill),
                 *self._dialog("/drills/{id}/stop", changing.stop_drill),
                 Route("/changes", self._page(self._changes)),
                 Route("/changes/{id}", self._page(self._past_change)),
@@ -139,17 +139,17 @@ class Console:
                 *self._dialog("/make/quorum/{choice}", changing.quorum_wizard),
                 *self._dialog("/sessions/{id}/end", changing.end_session),
                 *self._dialog("/tokens/{id}/revoke", changing.revoke_token),
-                *self._dialog("/several/{verb}", changing.act_on_several),
+                *self._dialog("/several/{verb}", changing.run_bulk_action),
                 *self._dialog("/groups/{group}/add", changing.add_resource),
                 *self._dialog("/resources/{name}/change", changing.change_resource),
                 *self._dialog("/changes/{id}/revert", changing.revert),
                 *self._dialog("/{kind}/{name}/{verb}", changing.act),
-                Route("/sign-in", self._signing_in.show, methods=["GET"]),
-                Route("/sign-in", self._signing_in.sign_in, methods=["POST"]),
-                Route("/sign-out", self._page(self._signing_in.sign_out, changes=True), methods=["POST"]),
+                Route("/sign-in", self._sign_in_pages.show, methods=["GET"]),
+                Route("/sign-in", self._sign_in_pages.sign_in, methods=["POST"]),
+                Route("/sign-out", self._page(self._sign_in_pages.sign_out, changes=True), methods=["POST"]),
                 Mount("/static", static),
             ],
-            middleware=[Middleware(SafeHeaders), Middleware(LimitedBodies)],
+            middleware=[Middleware(SecurityHeadersMiddleware), Middleware(BodyLimitMiddleware)],
         )
 
     def _dialog(self, path: str, handler: DialogPage) -> tuple[Route, Route]:
@@ -168,7 +168,7 @@ class Console:
 
     async def stop(self) -> None:
         """Cancel background tasks and stop following cluster events."""
-        self._now.close()
+        self._status.close()
         self._views.close()
         self._results.close()
         await self._live.stop()
@@ -179,25 +179,25 @@ class Console:
         async def endpoint(request: Request) -> Response:
             session = session_of(request)
             if not session:
-                return await self._signing_in.prompt(request)
-            if changes and not await comes_from_own_page(request, session):
-                return await self._signing_in.continue_in(request, session)
+                return await self._sign_in_pages.prompt(request)
+            if changes and not await passes_csrf_check(request, session):
+                return await self._sign_in_pages.resume_form(request, session)
             try:
                 return await page(request, session)
-            except NotDone as problem:
-                if problem.status == 403 and not await self._signing_in.is_valid_session(session):
-                    return await self._signing_in.prompt(request)
-                return self._screen.render("refused.html", problem.status, problems=problem.problems)
+            except RequestFailed as problem:
+                if problem.status == 403 and not await self._sign_in_pages.is_valid_session(session):
+                    return await self._sign_in_pages.prompt(request)
+                return self._renderer.render("refused.html", problem.status, problems=problem.problems)
 
         return endpoint
 
     async def _overview(self, request: Request, session: str) -> Response:
         del request
-        summary = await self._screen.summary(session)
+        summary = await self._renderer.summary(session)
         names = offline_by_request(summary.status)
 
         async def history(**query: str) -> PastChanges:
-            return await or_no_changes(self._views.read(session, summary.me, "/v1/history", PastChanges, **query))
+            return await history_or_empty(self._views.read(session, summary.me, "/v1/history", PastChanges, **query))
 
         changes, *found = await asyncio.gather(history(limit="6"), *(history(object=name) for name in names))
         last = (
@@ -206,74 +206,76 @@ class Console:
             else None
         )
         content = overview(summary, last, changes, dict(zip(names, found, strict=True)))
-        troubles = await asyncio.gather(*(self._trouble(session, summary, group) for group in in_trouble(summary)))
-        return self._screen.show("overview.html", session, summary, "overview", content=content, troubles=troubles)
+        troubles = await asyncio.gather(*(self._trouble(session, summary, group) for group in problem_groups(summary)))
+        return self._renderer.show("overview.html", session, summary, "overview", content=content, troubles=troubles)
 
-    async def _trouble(self, session: str, summary: ClusterSummary, group: GroupView) -> Trouble | None:
+    async def _trouble(self, session: str, summary: ClusterSummary, group: GroupView) -> ProblemPanel | None:
         """Return a group's problem panel for the overview, or None if the group has been deleted."""
         path = f"/v1/groups/{quote(group.name)}/explanation"
         try:
             found = await self._daemon.read(session, path, GroupExplanation)
-        except NotDone:
+        except RequestFailed:
             return None
-        log = await last_lines(self._daemon, session, summary, culprit(group.resources))
-        return group_trouble(summary, group, found, log)
+        log = await log_tail(self._daemon, session, summary, failed_resource(group.resources))
+        return group_panel(summary, group, found, log)
 
     async def _groups(self, request: Request, session: str) -> Response:
-        summary, asked = await self._screen.summary(session), request.query_params
-        places = await self._views.read(session, summary.me, "/v1/places", PlacesList) if has_columns(summary) else None
+        summary, asked = await self._renderer.summary(session), request.query_params
+        places = (
+            await self._views.read(session, summary.me, "/v1/places", PlacesList) if has_node_columns(summary) else None
+        )
         content = group_rows(summary, places, asked.get("q", ""), asked.get("show", ""), asked.get(AFTER, ""))
         links = page_links("/groups", asked.multi_items(), content.last)
-        return self._screen.show("groups.html", session, summary, "groups", content=content, links=links)
+        return self._renderer.show("groups.html", session, summary, "groups", content=content, links=links)
 
     async def _group(self, request: Request, session: str) -> Response:
         name = request.path_params["name"].partition("@")[0]  # a group's page also shows its instances
         path = f"/v1/groups/{quote(name)}"
         summary, group, found, dependencies, changes, incidents = await asyncio.gather(
-            self._screen.summary(session),
+            self._renderer.summary(session),
             self._daemon.read(session, path, GroupView),
             self._daemon.read(session, f"{path}/explanation", GroupExplanation),
             self._daemon.read(session, f"{path}/dependencies", GroupDependencies),
             self._daemon.history(session, limit="6", object=name),
             self._daemon.read(session, "/v1/incidents", IncidentList, group=name, limit="6"),
         )
-        log = await last_lines(self._daemon, session, summary, culprit(group.resources))
+        log = await log_tail(self._daemon, session, summary, failed_resource(group.resources))
         content = group_page(summary, group, found, dependencies, changes, incidents, log)
         month = await self._health.this_month(session, summary.me, group.name)
-        return self._screen.show("group.html", session, summary, "groups", content=content, month=month)
+        return self._renderer.show("group.html", session, summary, "groups", content=content, month=month)
 
     async def _resource(self, request: Request, session: str) -> Response:
         name = re.sub("@[^/]*", "", request.path_params["name"])
         path = f"/v1/resources/{quote(name, safe='')}"
         summary, resource, found, impact, changes = await asyncio.gather(
-            self._screen.summary(session),
+            self._renderer.summary(session),
             self._daemon.read(session, path, ResourceView),
             self._daemon.read(session, f"{path}/explanation", ResourceExplanation),
             self._daemon.read(session, f"{path}/impact", ImpactView),
             self._daemon.history(session, limit="6", object=name),
         )
-        log = await last_lines(self._daemon, session, summary, culprit((resource,)))
+        log = await log_tail(self._daemon, session, summary, failed_resource((resource,)))
         content = resource_page(summary, resource, found, impact, changes, log)
-        return self._screen.show("resource.html", session, summary, "groups", content=content)
+        return self._renderer.show("resource.html", session, summary, "groups", content=content)
 
     async def _log(self, request: Request, session: str) -> Response:
         path = f"/v1/resources/{quote(request.path_params['name'], safe='')}"
         summary, resource = await asyncio.gather(
-            self._screen.summary(session), self._daemon.read(session, path, ResourceView)
+            self._renderer.summary(session), self._daemon.read(session, path, ResourceView)
         )
-        log = shown_log(summary.clock, resource, await read_log(self._daemon, session, resource))
-        return self._screen.show("log.html", session, summary, "groups", resource=resource, log=log)
+        log = log_excerpt(summary.clock, resource, await read_log(self._daemon, session, resource))
+        return self._renderer.show("log.html", session, summary, "groups", resource=resource, log=log)
 
     async def _find(self, request: Request, session: str) -> Response:
-        summary, text = await self._screen.summary(session), request.query_params.get("q", "")
+        summary, text = await self._renderer.summary(session), request.query_params.get("q", "")
         found = find(summary.status, text)
         exact = [one for one in found if one.name.casefold() == text.strip().casefold()]
-        if path := find_act(summary.status, text) or (exact[0].link if len(exact) == 1 else find_page(text)):
+        if path := find_action(summary.status, text) or (exact[0].link if len(exact) == 1 else find_page(text)):
             return RedirectResponse(path, 303)
-        owner, wanted = owner_of_settings(summary.status, text)
+        owner, wanted = split_settings_query(summary.status, text)
         kind, name = (owner.kind.removesuffix("s"), owner.name) if owner is not None else ("cluster", "")
-        settings = find_settings(await self._changing.settings_of(session, kind, name), wanted)
-        return self._screen.show(
+        settings = find_settings(await self._change_pages.settings_of(session, kind, name), wanted)
+        return self._renderer.show(
             "find.html",
             session,
             summary,
@@ -287,16 +289,16 @@ class Console:
 
     async def _nodes(self, request: Request, session: str) -> Response:
         del request
-        summary = await self._screen.summary(session)
-        found = await or_none(self._daemon.read(session, "/v1/checks", CheckList))
+        summary = await self._renderer.summary(session)
+        found = await view_or_none(self._daemon.read(session, "/v1/checks", CheckList))
         checks = checks_table(found).rows if found is not None else ()
-        return self._screen.show("nodes.html", session, summary, "nodes", content=node_rows(summary), checks=checks)
+        return self._renderer.show("nodes.html", session, summary, "nodes", content=node_rows(summary), checks=checks)
 
     async def _node(self, request: Request, session: str) -> Response:
         name = request.path_params["name"]
         path = f"/v1/nodes/{quote(name)}"
         summary, node, found, interfaces, devices, changes = await asyncio.gather(
-            self._screen.summary(session),
+            self._renderer.summary(session),
             self._daemon.read(session, path, NodeView),
             self._daemon.read(session, f"{path}/explanation", NodeExplanation),
             self._daemon.read(session, "/v1/interfaces", InterfaceList),
@@ -304,18 +306,20 @@ class Console:
             self._daemon.history(session, limit="6", object=name),
         )
         content = node_page(summary, node, found, interfaces, devices, changes)
-        return self._screen.show("node.html", session, summary, "nodes", content=content)
+        return self._renderer.show("node.html", session, summary, "nodes", content=content)
 
     async def _changes(self, request: Request, session: str) -> Response:
         asked = request.query_params
         about = asked.get("object", "")
         query = {name: value for name in ("object", "text", AFTER) if (value := asked.get(name))}
-        summary = await self._screen.summary(session)
+        summary = await self._renderer.summary(session)
         reading = self._daemon.read(session, "/v1/history", PastChanges, limit=str(MAX_ROWS + 1), **query)
-        changes = await (or_no_changes(reading) if summary.is_old else reading)  # without a majority, the page says so
+        changes = await (
+            history_or_empty(reading) if summary.is_old else reading
+        )  # without a majority, the page says so
         page = changes.changes[:MAX_ROWS]  # the extra change shows that there is a next page
         last = str(page[-1].revision) if len(changes.changes) > MAX_ROWS else ""
-        return self._screen.show(
+        return self._renderer.show(
             "changes.html",
             session,
             summary,
@@ -329,29 +333,29 @@ class Console:
 
     async def _networks(self, request: Request, session: str) -> Response:
         summary, paths = await asyncio.gather(
-            self._screen.summary(session), self._daemon.read(session, "/v1/paths", PathMatrix)
+            self._renderer.summary(session), self._daemon.read(session, "/v1/paths", PathMatrix)
         )
         content = networks_page(summary, paths, request.query_params)
-        return self._screen.show("networks.html", session, summary, "networks", content=content)
+        return self._renderer.show("networks.html", session, summary, "networks", content=content)
 
     async def _quorum(self, request: Request, session: str) -> Response:
         without = request.query_params.getlist("without")
         summary, found = await asyncio.gather(
-            self._screen.summary(session), self._daemon.read(session, "/v1/quorum", QuorumView)
+            self._renderer.summary(session), self._daemon.read(session, "/v1/quorum", QuorumView)
         )
         asked = (
             await self._daemon.read(session, "/v1/quorum/would-hold", LossResponse, without=",".join(without))
             if without
             else None
         )
-        return self._screen.show("quorum.html", session, summary, "quorum", content=quorum_page(found, asked))
+        return self._renderer.show("quorum.html", session, summary, "quorum", content=quorum_page(found, asked))
 
     async def _incidents(self, request: Request, session: str) -> Response:
         del request
-        return self._screen.show("incidents.html", session, await self._screen.summary(session), "incidents")
+        return self._renderer.show("incidents.html", session, await self._renderer.summary(session), "incidents")
 
     async def _incident(self, request: Request, session: str) -> Response:
-        return await self._changing.note(request, session, {})
+        return await self._change_pages.note(request, session, {})
 
     async def _report(self, request: Request, session: str) -> Response:
         """Return the report about an incident as a text file."""
@@ -363,9 +367,9 @@ class Console:
     async def _past_change(self, request: Request, session: str) -> Response:
         path = f"/v1/history/{quote(request.path_params['id'])}"
         summary, found = await asyncio.gather(
-            self._screen.summary(session), self._daemon.read(session, path, PastChangeView)
+            self._renderer.summary(session), self._daemon.read(session, path, PastChangeView)
         )
-        return self._screen.show(
+        return self._renderer.show(
             "past-change.html",
             session,
             summary,
@@ -378,12 +382,12 @@ class Console:
     async def _follow(self, request: Request, session: str) -> Response:
         del request
         await self._daemon.read(session, "/v1/me", WhoAmI)
-        return StreamingResponse(self._live.follow(session, self._now.note), media_type="text/event-stream")
+        return StreamingResponse(self._live.follow(session, self._status.record_change), media_type="text/event-stream")
 
     async def _more(self, request: Request, session: str) -> Response:
         del request
-        return self._screen.show("more.html", session, await self._screen.summary(session), "more")
+        return self._renderer.show("more.html", session, await self._renderer.summary(session), "more")
 
     async def _keys(self, request: Request, session: str) -> Response:
         del request
-        return self._screen.show("keys.html", session, await self._screen.summary(session), "more")
+        return self._renderer.show("keys.html", session, await self._renderer.summary(session), "more")

@@ -9,30 +9,30 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-SHARE: Final = 0.02
+DEFAULT_SHARE: Final = 0.02
 """Maximum sustained fraction of the daemon's time for one view."""
-SHARES: Final = {"/v1/forecast": 0.1}
+WORKER_SHARES: Final = {"/v1/forecast": 0.1}
 """The fractions for views that a worker process computes. Their time includes the worker's startup."""
 MAX_CHARGE_S: Final = 5.0
 """Cap on the time charged for one request. A slower one was waiting, e.g. for a majority, not working."""
 BURST_S: Final = 30.0
 """Burst allowance: how much waiting time a view may owe before it is throttled."""
-Key = tuple[str, ...]
+ViewKey = tuple[str, ...]
 """A view's path and query parameters."""
 
 
-class Budgets:
+class ViewBudgets:
     """Tracks the daemon time spent on each view."""
 
     def __init__(self) -> None:
-        self._paid_until_s: dict[Key, float] = {}
+        self._paid_until_s: dict[ViewKey, float] = {}
         """Per view, the time until which its budget is used up."""
 
-    def add(self, key: Key, began_s: float, ended_s: float) -> None:
+    def charge(self, key: ViewKey, began_s: float, ended_s: float) -> None:
         """Charge a view for the daemon's work between these two event loop times."""
         self._paid_until_s[key] = max(began_s, self._paid_until_s.get(key, 0.0)) + min(
             ended_s - began_s, MAX_CHARGE_S
-        ) / SHARES.get(key[0], SHARE)
+        ) / WORKER_SHARES.get(key[0], DEFAULT_SHARE)
 
     def wait_s(self, *key: str) -> float:
         """Return the seconds until the view may be requested again."""

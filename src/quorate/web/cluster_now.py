@@ -16,9 +16,9 @@ from quorate.model.base import replace
 from quorate.runtime.tasks import start_task
 from quorate.schema.events import StoreChange
 from quorate.schema.objects import ClusterStatus, GroupView, WhoAmI
-from quorate.web.budgets import Budgets
-from quorate.web.service import DaemonClient, NotDone
-from quorate.web.views import Views, position_of
+from quorate.web.budgets import ViewBudgets
+from quorate.web.service import DaemonClient, RequestFailed
+from quorate.web.views import ViewCache, position_of
 
 STATUS_PATH: Final = "/v1/cluster"
 MAX_GROUPS: Final = 20
@@ -26,17 +26,17 @@ MAX_GROUPS: Final = 20
 Position = tuple[int, int]
 
 
-class ClusterNow:
+class StatusCache:
     """Keeps the cached cluster status up to date."""
 
-    def __init__(self, daemon: DaemonClient, views: Views, budgets: Budgets) -> None:
+    def __init__(self, daemon: DaemonClient, views: ViewCache, budgets: ViewBudgets) -> None:
         self._daemon, self._views, self._budgets = daemon, views, budgets
         self._status: ClusterStatus | None = None
         self._whole: ClusterStatus | None = None
         """The last full status from the daemon."""
         self._at: Position = (0, 0)
         """The store position (generation, revision) of the cached status."""
-        self.told: Position = (0, 0)
+        self.notified: Position = (0, 0)
         """The position up to which all change events have been received."""
         self._groups: dict[str, Position] = {}
         """The changed groups, each with the position of its last change."""
@@ -44,12 +44,12 @@ class ClusterNow:
         """The position of the last change that affected more than groups."""
         self._updating: asyncio.Task[None] | None = None
 
-    def note(self, change: StoreChange | None) -> float:
+    def record_change(self, change: StoreChange | None) -> float:
         """Record a change event. Return the seconds until pages can fetch the new state."""
         if change is None:
-            self.told = (0, 0)
+            self.notified = (0, 0)
             return 0.0
-        position = self.told = (change.generation, change.revision)
+        position = self.notified = (change.generation, change.revision)
         if change.others:
             self._others = position
             return self._budgets.wait_s(STATUS_PATH)
@@ -57,12 +57,12 @@ class ClusterNow:
         return 0.0
 
     async def read(self, session: str, me: WhoAmI) -> ClusterStatus:
-        """Return the status. `me` tells how fresh the daemon's data is. Raises NotDone."""
+        """Return the status. `me` tells how fresh the daemon's data is. Raises RequestFailed."""
         if self._status is not None and self._can_update(position_of(me)):
             if self._updating is None or self._updating.done():
-                self._updating = start_task(self._update(session, self._status), "status", raises=NotDone)
+                self._updating = start_task(self._update(session, self._status), "status", raises=RequestFailed)
             # If a group was deleted or the session has expired, the full status will show it.
-            with contextlib.suppress(NotDone):
+            with contextlib.suppress(RequestFailed):
                 await asyncio.shield(self._updating)
             whole = await self._views.read_slow(session, me, STATUS_PATH, ClusterStatus)
         else:
@@ -81,19 +81,19 @@ class ClusterNow:
 
     def _can_update(self, wanted: Position) -> bool:
         """Return True if only a few groups have changed since the cached status."""
-        is_told = wanted <= max(self.told, self._at)
-        return is_told and self._others <= self._at and len(self._groups) <= MAX_GROUPS
+        is_notified = wanted <= max(self.notified, self._at)
+        return is_notified and self._others <= self._at and len(self._groups) <= MAX_GROUPS
 
     async def _update(self, session: str, status: ClusterStatus) -> None:
         """Fetch the changed groups."""
-        told, names = self.told, tuple(self._groups)
+        notified, names = self.notified, tuple(self._groups)
         if not names:
-            self._at = max(self._at, told)
+            self._at = max(self._at, notified)
             return
         paths = (f"/v1/groups/{quote(name)}" for name in names)
         fresh = await asyncio.gather(*(self._daemon.read(session, path, GroupView) for path in paths))
-        self._status, self._at = _with_groups(status, fresh), told
-        self._groups = {name: changed for name, changed in self._groups.items() if changed > told}
+        self._status, self._at = _with_groups(status, fresh), notified
+        self._groups = {name: changed for name, changed in self._groups.items() if changed > notified}
 
 
 def _with_groups(status: ClusterStatus, fresh: Iterable[GroupView]) -> ClusterStatus:

@@ -26,9 +26,9 @@ from quorate.output.actions import consequences
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.previews import Preview
-from quorate.web.pages.dialog import SETTING, Dialog
-from quorate.web.results import Result, Results
-from quorate.web.service import DaemonClient, NotDone
+from quorate.web.pages.dialog import SETTING_PREFIX, Dialog
+from quorate.web.results import RecentResults, Result
+from quorate.web.service import DaemonClient, RequestFailed
 
 WAIT_S: Final = 1.0
 """How long to wait for a change, so that a quick one has taken effect when the next page appears."""
@@ -37,7 +37,7 @@ FOLLOW_S: Final = "15"
 ROLES: Final = ("viewer", "operator", "administrator")
 
 
-class Show(Protocol):
+class RenderPage(Protocol):
     """Renders a template in the console's layout."""
 
     def __call__(
@@ -50,7 +50,7 @@ class Show(Protocol):
 class Dialogs:
     """Shows dialogs and commits their changes."""
 
-    def __init__(self, daemon: DaemonClient, show: Show, results: Results, wait_s: float) -> None:
+    def __init__(self, daemon: DaemonClient, show: RenderPage, results: RecentResults, wait_s: float) -> None:
         self._daemon, self._show, self._results, self._wait_s = daemon, show, results, wait_s
 
     async def answer(self, session: str, summary: ClusterSummary, dialog: Dialog, form: Mapping[str, str]) -> Response:
@@ -65,7 +65,7 @@ class Dialogs:
             else:
                 try:
                     await self._commit(session, summary.me.time_s, dialog, seen=form.get("seen") or "none", query=query)
-                except NotDone as refused:
+                except RequestFailed as refused:
                     has_changed = any(problem.code == "preview_outdated" for problem in refused.problems)
                     problems = () if has_changed else refused.problems
                 else:
@@ -74,36 +74,36 @@ class Dialogs:
         try:
             handle = await self._preview(session, dialog, query)
             preview, warnings = handle.preview, handle.warnings
-            if dialog.loses and preview is not None:
-                loss = await self._daemon.read(session, f"/v1/what-if/node-loss/{quote(dialog.loses)}", Preview)
+            if dialog.fenced_node and preview is not None:
+                loss = await self._daemon.read(session, f"/v1/what-if/node-loss/{quote(dialog.fenced_node)}", Preview)
                 preview = replace(loss, digest=preview.digest, has_changes=True)
-        except NotDone as refused:
-            if _may(summary, dialog) or any(problem.code != "not_allowed" for problem in refused.problems):
+        except RequestFailed as refused:
+            if _is_allowed(summary, dialog) or any(problem.code != "not_allowed" for problem in refused.problems):
                 problems = problems or refused.problems  # otherwise the dialog itself says which role is needed
         return self._page(session, summary, dialog, form, preview, problems, warnings, has_changed=has_changed)
 
     async def _preview(self, session: str, dialog: Dialog, query: Mapping[str, str]) -> ChangeResponse:
-        """Return the preview of the change. Raises NotDone with all problems.
+        """Return the preview of the change. Raises RequestFailed with all problems.
 
         The daemon validates the reason before all other fields, so retry without an invalid reason to get the rest.
         """
         send = functools.partial(self._daemon.change, session, dialog.method, dialog.path, dialog.body, preview="true")
         try:
             return await send(**query)
-        except NotDone as refused:
+        except RequestFailed as refused:
             if [problem.code for problem in refused.problems] != ["reason_too_long"]:
                 raise
             try:
                 await send(**{name: value for name, value in query.items() if name != "reason"})
-            except NotDone as others:
-                raise NotDone(refused.status, (*refused.problems, *others.problems)) from refused
+            except RequestFailed as others:
+                raise RequestFailed(refused.status, (*refused.problems, *others.problems)) from refused
             raise
 
     async def _commit(
         self, session: str, time_s: float, dialog: Dialog, *, seen: str, query: Mapping[str, str]
     ) -> None:
-        """Commit the change and record its result. Raises NotDone."""
-        change_id = create_change_id(time_s, os.urandom(RANDOM_BYTES)) if dialog.has_id else ""
+        """Commit the change and record its result. Raises RequestFailed."""
+        change_id = create_change_id(time_s, os.urandom(RANDOM_BYTES)) if dialog.has_change_id else ""
         own = {"change_id": change_id} if change_id else {}
         made = await self._daemon.change(
             session,
@@ -117,11 +117,11 @@ class Dialogs:
         )
         undo = dialog.undo
         if change_id and not undo:
-            with contextlib.suppress(NotDone):  # nothing was written, or the history cannot be read now
+            with contextlib.suppress(RequestFailed):  # nothing was written, or the history cannot be read now
                 past = await self._daemon.read(session, f"/v1/history/{change_id}", PastChangeView)
                 undo = f"/changes/{change_id}/revert" if past.objects else ""
         result = Result(dialog.what, made.outcome, made.problems, undo)
-        if dialog.loses:  # fencing is not retried
+        if dialog.fenced_node:  # fencing is not retried
             result = replace(result, failure="this has failed")
         if made.outcome in {"done", "failed"} or not change_id:
             self._results.note(session, result)
@@ -177,12 +177,12 @@ class Dialogs:
             has_changed=has_changed,
             can_override=can_override,
             changes=preview is not None and preview.has_changes,
-            may=_may(summary, dialog),
+            may=_is_allowed(summary, dialog),
             is_incomplete=is_first and bool(at_field),
         )
 
 
-def _may(summary: ClusterSummary, dialog: Dialog) -> bool:
+def _is_allowed(summary: ClusterSummary, dialog: Dialog) -> bool:
     """Return True if the user has the role that the change requires."""
     return ROLES.index(summary.me.role) >= ROLES.index(dialog.role)
 
@@ -191,7 +191,7 @@ def _field_of(problem: Problem, names: AbstractSet[str]) -> str:
     """Return the name of the field that a problem concerns, or "" if the dialog has no such field."""
     places = (problem.where, *reversed(problem.where.split(".")))  # such as `changes.0.possible_owners.1`
     places = ("node_values",) if AT in problem.where else places
-    return next((name for place in places for name in (SETTING + place, place) if name in names), "")
+    return next((name for place in places for name in (SETTING_PREFIX + place, place) if name in names), "")
 
 
 def _with_reason(commands: str, reason: str) -> str:

@@ -12,20 +12,20 @@ ROW_PX: Final = 52
 LANE_PX: Final = 18
 
 
-def _spoken(label: str) -> Markup:
+def _aria_attributes(label: str) -> Markup:
     """Return ARIA attributes: the label of a drawing, or `aria-hidden` if it has none."""
     return Markup('role="img" aria-label="{}"').format(label) if label else Markup('aria-hidden="true"')
 
 
-def mark(name: str, label: str = "") -> Markup:
+def state_icon(name: str, label: str = "") -> Markup:
     """Return the icon for a state. `label` is its accessible label, if no text is next to it."""
-    return Markup('<svg class="m m-{}" {}><use href="#m-{}"/></svg>').format(name, _spoken(label), name)
+    return Markup('<svg class="m m-{}" {}><use href="#m-{}"/></svg>').format(name, _aria_attributes(label), name)
 
 
-def seat(name: str, label: str = "") -> Markup:
+def role_icon(name: str, label: str = "") -> Markup:
     """Return the icon for a node's role for a group. `label` is its accessible label."""
     quiet = " quietly" if name in {"could", "never"} else ""
-    return Markup('<svg class="seat{}" {}><use href="#m-{}"/></svg>').format(quiet, _spoken(label), name)
+    return Markup('<svg class="seat{}" {}><use href="#m-{}"/></svg>').format(quiet, _aria_attributes(label), name)
 
 
 def icon(name: str) -> Markup:
@@ -33,7 +33,7 @@ def icon(name: str) -> Markup:
     return Markup('<svg class="i" aria-hidden="true"><use href="#i-{}"/></svg>').format(name)
 
 
-def voters(up: int, total: int, needed: int, label: str = "", *, radius: float = 3.5, gap: float = 3) -> Markup:
+def voter_dots(up: int, total: int, needed: int, label: str = "", *, radius: float = 3.5, gap: float = 3) -> Markup:
     """Return one dot per voter, with a line at the majority. Voters that are up come first.
 
     Filled dots to the right of the line are voters that the cluster can still lose.
@@ -51,11 +51,11 @@ def voters(up: int, total: int, needed: int, label: str = "", *, radius: float =
         x += step
     width, short = x - step + radius + 0.75, " short" if up < needed else ""
     return Markup('<svg class="voters{}" width="{:g}" height="{:g}" viewBox="0 0 {:g} {:g}" {}>{}</svg>').format(
-        short, width, height, width, height, _spoken(label), parts
+        short, width, height, width, height, _aria_attributes(label), parts
     )
 
 
-def course(phases: Sequence[tuple[str, float, float]], whole: float) -> Markup:
+def phase_bar(phases: Sequence[tuple[str, float, float]], whole: float) -> Markup:
     """Return a bar of phases, each with its start and end. All bars on a page share the scale `whole`."""
     parts = Markup()
     for name, start, end in phases:
@@ -66,7 +66,7 @@ def course(phases: Sequence[tuple[str, float, float]], whole: float) -> Markup:
     return Markup('<svg class="course" aria-hidden="true">{}</svg>').format(parts)
 
 
-def tree(lanes: Sequence[int], lines: Sequence[tuple[int, int]], signs: Sequence[str]) -> Markup:
+def dependency_tree(lanes: Sequence[int], lines: Sequence[tuple[int, int]], signs: Sequence[str]) -> Markup:
     """Return the dependency diagram for a table of resources. A resource is above its dependencies.
 
     `lanes` holds the column of each row, and `lines` the pair of rows that each line connects.

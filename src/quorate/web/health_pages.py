@@ -19,16 +19,16 @@ from quorate.schema.drills import DrillList
 from quorate.schema.fencing import FenceTest
 from quorate.schema.objects import WhoAmI
 from quorate.web.pages.alerts import alerts_page
-from quorate.web.pages.availability import GroupMonth, availability_page, group_month
-from quorate.web.pages.drills import KINDS, SCHEDULE, drills_page
+from quorate.web.pages.availability import AvailabilityRow, availability_page, availability_row
+from quorate.web.pages.drills import KINDS, SCHEDULE_SETTINGS, drills_page
 from quorate.web.pages.long_lists import AFTER, page_links
 from quorate.web.protection import read_form
-from quorate.web.results import Result, Results
-from quorate.web.screen import Screen
-from quorate.web.service import DaemonClient, NotDone, or_none
-from quorate.web.views import Views
+from quorate.web.results import RecentResults, Result
+from quorate.web.screen import Renderer
+from quorate.web.service import DaemonClient, RequestFailed, view_or_none
+from quorate.web.views import ViewCache
 
-AVAILABILITY: Final = "/v1/availability"
+AVAILABILITY_PATH: Final = "/v1/availability"
 TEST_WAIT_S: Final = 2.0
 """How long the page waits for a test of a receiver or fence device. Most tests finish within this time."""
 
@@ -36,38 +36,38 @@ TEST_WAIT_S: Final = 2.0
 class HealthPages:
     """Shows availability, alerts and drills."""
 
-    def __init__(self, daemon: DaemonClient, screen: Screen, views: Views, results: Results) -> None:
-        self._daemon, self._screen, self._views, self._results = daemon, screen, views, results
+    def __init__(self, daemon: DaemonClient, renderer: Renderer, views: ViewCache, results: RecentResults) -> None:
+        self._daemon, self._renderer, self._views, self._results = daemon, renderer, views, results
 
     async def availability(self, request: Request, session: str) -> Response:
         """Show each group's uptime in a month."""
         params = request.query_params
         month = {"month": params["month"]} if params.get("month") else {}
         summary, found = await asyncio.gather(
-            self._screen.summary(session), self._daemon.read(session, AVAILABILITY, AvailabilityList, **month)
+            self._renderer.summary(session), self._daemon.read(session, AVAILABILITY_PATH, AvailabilityList, **month)
         )
         text = params.get("q", "")
         content = availability_page(found, f"{summary.clock.now:%Y-%m}", text, params.get(AFTER, ""))
         links = page_links("/availability", params.multi_items(), content.last)
-        return self._screen.show(
+        return self._renderer.show(
             "availability.html", session, summary, "groups", content=content, links=links, text=text
         )
 
-    async def this_month(self, session: str, me: WhoAmI, group: str) -> GroupMonth | None:
+    async def this_month(self, session: str, me: WhoAmI, group: str) -> AvailabilityRow | None:
         """Return a group's uptime in the current month, or None if it is unavailable."""
-        found = await or_none(self._views.read_slow(session, me, AVAILABILITY, AvailabilityList))
-        return next((group_month(one) for one in found.groups if one.group == group), None) if found else None
+        found = await view_or_none(self._views.read_slow(session, me, AVAILABILITY_PATH, AvailabilityList))
+        return next((availability_row(one) for one in found.groups if one.group == group), None) if found else None
 
     async def alerts(self, request: Request, session: str) -> Response:
         """Show the alert receivers and the latest alerts."""
         del request
         summary, receivers, found = await asyncio.gather(
-            self._screen.summary(session),
+            self._renderer.summary(session),
             self._daemon.read(session, "/v1/alert-receivers", AlertReceiverList),
             self._daemon.read(session, "/v1/alerts", AlertList),
         )
         content = alerts_page(summary, receivers.receivers, found)
-        return self._screen.show("alerts.html", session, summary, "settings", content=content)
+        return self._renderer.show("alerts.html", session, summary, "settings", content=content)
 
     async def send_test(self, request: Request, session: str) -> Response:
         """Send a test alert. Later pages show the result."""
@@ -96,7 +96,7 @@ class HealthPages:
         async def run() -> ChangeResponse:
             try:
                 problems = await test
-            except NotDone as refused:
+            except RequestFailed as refused:
                 problems = refused.problems
             outcome = "failed" if problems else "done"
             return ChangeResponse(id="", name=what, changed=False, outcome=outcome, problems=problems)
@@ -110,9 +110,9 @@ class HealthPages:
         """Show the latest drills and the available kinds of drill."""
         del request
         summary, found = await asyncio.gather(
-            self._screen.summary(session), self._daemon.read(session, "/v1/drills", DrillList)
+            self._renderer.summary(session), self._daemon.read(session, "/v1/drills", DrillList)
         )
         content = drills_page(summary, found)
-        return self._screen.show(
-            "drills.html", session, summary, "settings", content=content, kinds=KINDS, schedule=SCHEDULE
+        return self._renderer.show(
+            "drills.html", session, summary, "settings", content=content, kinds=KINDS, schedule=SCHEDULE_SETTINGS
         )

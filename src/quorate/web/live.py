@@ -16,21 +16,21 @@ from quorate.output.cluster_summary import LATE_S
 from quorate.runtime.tasks import start_supervised
 from quorate.schema.events import StoreChange
 from quorate.schema.objects import WhoAmI
-from quorate.web.service import DaemonClient, NotDone
+from quorate.web.service import DaemonClient, RequestFailed
 
-ALIVE_S: Final = 1.0
+KEEP_ALIVE_S: Final = 1.0
 """Keepalive interval for a page's event stream."""
-AGE_PERIOD_S: Final = 2.0
+POLL_INTERVAL_S: Final = 2.0
 """While pages are open, how often to check the age of the daemon's data and the validity of each session."""
-PAUSE_S: Final = 1.0
+RECONNECT_DELAY_S: Final = 1.0
 """Delay before reconnecting to the daemon's event stream."""
 
-Note = Callable[[StoreChange | None], float]
+ChangeCallback = Callable[[StoreChange | None], float]
 """Takes a store change, or None if changes may have been missed. Returns the seconds until pages can fetch the new
 state."""
 
 
-class Live:
+class LiveUpdates:
     """Fans out change events to all open pages."""
 
     def __init__(self, daemon: DaemonClient) -> None:
@@ -43,14 +43,14 @@ class Live:
         self._is_connected = False
         self._timer: asyncio.TimerHandle | None = None
 
-    async def follow(self, session: str, note: Note) -> AsyncIterator[bytes]:
+    async def follow(self, session: str, on_change: ChangeCallback) -> AsyncIterator[bytes]:
         """Yield server-sent events for one page: `changed`, or `alive` if nothing has changed.
 
-        If the daemon does not respond, the page gets `silent` instead. `note` is called for each store change.
+        If the daemon does not respond, the page gets `silent` instead. `on_change` is called for each store change.
         """
         self._sessions[session] += 1
         if self._reader is None or self._reader.done():
-            self._reader = start_supervised("changes", lambda: self._read(note))
+            self._reader = start_supervised("changes", lambda: self._read(on_change))
         if self._watcher is None or self._watcher.done():
             self._watcher = start_supervised("sessions and age of the data", self._watch)
         try:
@@ -58,7 +58,7 @@ class Live:
             while self._sessions[session]:  # zero once the daemon has rejected the session
                 change = self._change
                 with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(ALIVE_S):
+                    async with asyncio.timeout(KEEP_ALIVE_S):
                         await change.wait()
                 word = b"silent" if not self._is_connected else b"changed" if change.is_set() else b"alive"
                 yield b"event: %s\ndata: \n\n" % word
@@ -101,11 +101,11 @@ class Live:
         """
         was_late = is_late = False
         while self._sessions:
-            await asyncio.sleep(AGE_PERIOD_S)
+            await asyncio.sleep(POLL_INTERVAL_S)
             for session in tuple(self._sessions):
                 try:
                     me = await self._daemon.read(session, "/v1/me", WhoAmI)
-                except NotDone as problem:
+                except RequestFailed as problem:
                     if problem.status == 403:
                         del self._sessions[session]
                 else:
@@ -114,16 +114,16 @@ class Live:
                 self.changed()
             was_late = is_late
 
-    async def _read(self, note: Note) -> None:
+    async def _read(self, on_change: ChangeCallback) -> None:
         while self._sessions:
             session = next(iter(self._sessions))
             try:
                 async for change in self._daemon.changes(session):
                     self._is_connected = True
-                    self._announce_after(note(change))
+                    self._announce_after(on_change(change))
                     if session not in self._sessions:
                         break  # the user has closed all pages, so switch to another session
-            except NotDone as problem:
+            except RequestFailed as problem:
                 self._is_connected = False
                 if problem.status == 403:  # the session has expired, so its pages get no more changes
                     del self._sessions[session]
@@ -131,4 +131,4 @@ class Live:
             except Exception:
                 self._is_connected = False  # until this task has restarted
                 raise
-            await asyncio.sleep(PAUSE_S)
+            await asyncio.sleep(RECONNECT_DELAY_S)

@@ -10,29 +10,29 @@ from urllib.parse import quote
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.objects import ResourceView
 from quorate.schema.support import ResourceLog
-from quorate.web.pages.trouble import ShownLog, shown_log
-from quorate.web.service import DaemonClient, NotDone
+from quorate.web.pages.trouble import LogExcerpt, log_excerpt
+from quorate.web.service import DaemonClient, RequestFailed
 
-LAST_LINES: Final = 5
+TAIL_LINES: Final = 5
 TAIL_TIMEOUT_S: Final = 2.0
 """Timeout for a log excerpt on a page about something else, because a node can be slow."""
 MAX_LINES: Final = 200
 
 
 async def read_log(daemon: DaemonClient, session: str, resource: ResourceView, lines: int = MAX_LINES) -> ResourceLog:
-    """Return a resource's newest log lines. Raises NotDone."""
+    """Return a resource's newest log lines. Raises RequestFailed."""
     path = f"/v1/resources/{quote(resource.full_name, safe='')}/log"
     return await daemon.read(session, path, ResourceLog, limit=str(lines))
 
 
-async def last_lines(
+async def log_tail(
     daemon: DaemonClient, session: str, summary: ClusterSummary, resource: ResourceView | None
-) -> ShownLog | None:
+) -> LogExcerpt | None:
     """Return the log tail of a failed resource. Return None if there is no such resource, or for a viewer."""
     if resource is None or summary.me.role == "viewer":
         return None
     found = None
-    with contextlib.suppress(TimeoutError, NotDone):
+    with contextlib.suppress(TimeoutError, RequestFailed):
         async with asyncio.timeout(TAIL_TIMEOUT_S):
-            found = await read_log(daemon, session, resource, LAST_LINES)
-    return shown_log(summary.clock, resource, found)
+            found = await read_log(daemon, session, resource, TAIL_LINES)
+    return log_excerpt(summary.clock, resource, found)

@@ -18,7 +18,7 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from quorate.wire.request_body import receive_body
 
-HEADERS: Final = {
+SECURITY_HEADERS: Final = {
     "content-security-policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src "
     "'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'",
     "referrer-policy": "no-referrer",
@@ -33,7 +33,7 @@ def csrf_token(session: str) -> str:
     return hmac.new(session.encode(), b"quorate form", hashlib.sha256).hexdigest()
 
 
-async def comes_from_own_page(request: Request, session: str) -> bool:
+async def passes_csrf_check(request: Request, session: str) -> bool:
     """Return True if the form is same-origin and has this session's CSRF token."""
     form = await read_form(request)
     return same_origin(request) and hmac.compare_digest(form.get("own_text", ""), csrf_token(session))
@@ -55,7 +55,7 @@ def same_origin(request: Request) -> bool:
     return request.headers.get("origin", "").partition("://")[2] == request.headers.get("host", "")
 
 
-class LimitedBodies:
+class BodyLimitMiddleware:
     """Middleware that buffers each request body before any page sees it, and rejects one that is too large."""
 
     def __init__(self, app: ASGIApp) -> None:
@@ -79,7 +79,7 @@ class LimitedBodies:
         await self._app(scope, receive_again, send)
 
 
-class SafeHeaders:
+class SecurityHeadersMiddleware:
     """Middleware that adds the security headers, such as the Content Security Policy."""
 
     def __init__(self, app: ASGIApp) -> None:
@@ -91,7 +91,7 @@ class SafeHeaders:
         async def with_headers(message: Message) -> None:
             if message["type"] == "http.response.start":
                 known = {name for name, _ in message["headers"]}
-                added = [(name.encode(), value.encode()) for name, value in HEADERS.items()]
+                added = [(name.encode(), value.encode()) for name, value in SECURITY_HEADERS.items()]
                 message["headers"] = [*message["headers"], *(pair for pair in added if pair[0] not in known)]
             await send(message)
 

@@ -15,9 +15,9 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem
 from quorate.runtime.tasks import start_task
 from quorate.schema.changes import ChangeResponse
-from quorate.web.service import NotDone
+from quorate.web.service import RequestFailed
 
-SHOWN_S: Final = 60.0
+RESULT_TTL_S: Final = 60.0
 """How long pages show a result."""
 
 
@@ -35,7 +35,7 @@ class Result(LocalValue):
     """The message to show if the outcome is `failed`."""
 
 
-class Results:
+class RecentResults:
     """Stores each session's last result. `changed` is called when a pending result is updated."""
 
     def __init__(self, changed: Callable[[], None]) -> None:
@@ -47,9 +47,9 @@ class Results:
         """Store a result, and drop expired ones."""
         now_s = time.monotonic()
         self._kept = {key: kept for key, kept in self._kept.items() if kept[0] > now_s}
-        self._kept[session] = (now_s + SHOWN_S, result)
+        self._kept[session] = (now_s + RESULT_TTL_S, result)
 
-    def of(self, session: str) -> Result | None:
+    def get(self, session: str) -> Result | None:
         """Return the result that a session's pages currently show."""
         until_s, result = self._kept.get(session, (0.0, None))
         return result if until_s > time.monotonic() else None
@@ -59,9 +59,11 @@ class Results:
         self.note(session, result)
 
         async def wait() -> None:
-            with contextlib.suppress(NotDone):  # the outcome stays unknown, so the page keeps showing it as pending
+            with contextlib.suppress(
+                RequestFailed
+            ):  # the outcome stays unknown, so the page keeps showing it as pending
                 made = await end
-                if self.of(session) is result:
+                if self.get(session) is result:
                     self.note(session, replace(result, outcome=made.outcome, problems=made.problems))
                     self._changed()
 

@@ -16,42 +16,44 @@ from quorate.schema.incidents import IncidentList
 from quorate.schema.objects import WhoAmI
 from quorate.schema.previews import Forecast
 from quorate.web import drawing
-from quorate.web.cluster_now import ClusterNow
+from quorate.web.cluster_now import StatusCache
 from quorate.web.pages.remedies import remedy_of
 from quorate.web.protection import csrf_token
-from quorate.web.results import Results
+from quorate.web.results import RecentResults
 from quorate.web.service import DaemonClient
 from quorate.web.templating import create_environment
-from quorate.web.views import Views
+from quorate.web.views import ViewCache
 
 
-class Screen:
+class Renderer:
     """Renders the templates."""
 
-    def __init__(self, daemon: DaemonClient, views: Views, now: ClusterNow, results: Results) -> None:
-        self._daemon, self._views, self._now, self._results = daemon, views, now, results
+    def __init__(
+        self, daemon: DaemonClient, views: ViewCache, status_cache: StatusCache, results: RecentResults
+    ) -> None:
+        self._daemon, self._views, self._status_cache, self._results = daemon, views, status_cache, results
         self._templates = create_environment()
         self._templates.filters["listed"] = join_names
         self._templates.filters["capitalize_first"] = capitalized
         self._templates.filters["backups_text"] = backups_text
         self._templates.filters |= {"readable": readable, "seconds": seconds, "month": month_name}
         self._templates.globals.update(
-            mark=drawing.mark,
+            mark=drawing.state_icon,
             icon=drawing.icon,
-            seat=drawing.seat,
-            voters=drawing.voters,
-            tree=drawing.tree,
-            course=drawing.course,
+            seat=drawing.role_icon,
+            voters=drawing.voter_dots,
+            tree=drawing.dependency_tree,
+            course=drawing.phase_bar,
             remedy_of=remedy_of,
             acts_of=menu_actions,
             MOST_DOTS=MAX_DOTS,
         )
 
     async def summary(self, session: str) -> ClusterSummary:
-        """Return the cluster summary that every page shows. Raises NotDone."""
+        """Return the cluster summary that every page shows. Raises RequestFailed."""
         me = await self._daemon.read(session, "/v1/me", WhoAmI)  # the daemon authorizes the session
         status, forecast, incidents = await asyncio.gather(
-            self._now.read(session, me),
+            self._status_cache.read(session, me),
             self._views.read_if_ready(session, me, "/v1/forecast", Forecast),
             self._views.read(session, me, "/v1/incidents", IncidentList),
         )
@@ -60,7 +62,7 @@ class Screen:
 
     def show(self, template: str, session: str, summary: ClusterSummary, section: str, /, **values: object) -> Response:
         """Render a page in the layout. `section` is its menu section."""
-        own, result = csrf_token(session), self._results.of(session)
+        own, result = csrf_token(session), self._results.get(session)
         return self.render(template, 200, summary=summary, section=section, own_text=own, result=result, **values)
 
     def render(self, template: str, status: int, /, **values: object) -> Response:

@@ -37,7 +37,7 @@ class BrowserProtocol(TimedProtocol):
         self.scheme = "https"
 
 
-class QuietServer(Server):
+class SlowPollServer(Server):
     """A uvicorn server that polls its exit flag less often. The default of 10 times a second wastes CPU time."""
 
     @override
@@ -69,7 +69,7 @@ async def serve(daemon_socket: Path, own_socket: Path) -> None:
     """Serve browsers until the process is told to stop."""
     async with DaemonClient(daemon_socket) as daemon:
         console = Console(daemon)
-        await QuietServer(console_config(console, own_socket)).serve()
+        await SlowPollServer(console_config(console, own_socket)).serve()
         await console.stop()
 
 

@@ -29,7 +29,7 @@ from quorate.schema.users import SignInRequest, SignInResponse
 TIMEOUT_S: Final = 20.0
 HISTORY_TIMEOUT_S: Final = 2.0
 """Timeout for the history, which is read from the store. A page must not hang on an unresponsive store."""
-EVENTS_SILENCE_S: Final = 30.0
+EVENTS_TIMEOUT_S: Final = 30.0
 """Read timeout of the event stream. The daemon sends keepalives more often than this."""
 MAX_CONNECTIONS: Final = 64
 KEEP_ALIVE_S: Final = 2.0
@@ -40,7 +40,7 @@ SIGN_IN_PATH: Final = "/v1/sign-in"
 V = TypeVar("V", bound=Value)
 
 
-class NotDone(Exception):
+class RequestFailed(Exception):
     """The daemon rejected a request or did not respond. `status` is the HTTP status code."""
 
     def __init__(self, status: int, problems: tuple[Problem, ...]) -> None:
@@ -63,58 +63,58 @@ class DaemonClient:
         await self._http.aclose()
 
     async def read(self, session: str, path: str, kind: type[V], /, **query: str) -> V:
-        """Fetch a view. Raises NotDone."""
+        """Fetch a view. Raises RequestFailed."""
         return decode(await self._send(session, "GET", path, query=query), kind, "answer")
 
     async def history(self, session: str, /, **query: str) -> PastChanges:
-        """Return past changes, or none if the store does not respond. Raises NotDone if the user lacks access."""
-        return await or_no_changes(self.read(session, "/v1/history", PastChanges, **query))
+        """Return past changes, or none if the store does not respond. Raises RequestFailed if the user lacks access."""
+        return await history_or_empty(self.read(session, "/v1/history", PastChanges, **query))
 
     async def change(
         self, session: str, method: str, path: str, body: Mapping[str, object] | Value, /, **query: str
     ) -> ChangeResponse:
-        """Make or preview a change. Raises NotDone."""
+        """Make or preview a change. Raises RequestFailed."""
         changes = query.get("preview") != "true"
         response = await self._send(session, method, path, query=query, body=encode(body), changes=changes)
         return decode(response, ChangeResponse, "answer")
 
     async def can_run(self, session: str, resource: NewResource) -> CanRunResponse:
-        """Run the preflight check for a new resource on its possible owners. Raises NotDone."""
+        """Run the preflight check for a new resource on its possible owners. Raises RequestFailed."""
         response = await self._send(session, "POST", "/v1/can-run", body=encode(preflight_request(resource)))
         return decode(response, CanRunResponse, "answer")
 
     async def send_test(self, session: str, receiver: str) -> AlertTest:
-        """Send a test message from this node to an alert receiver. Raises NotDone."""
+        """Send a test message from this node to an alert receiver. Raises RequestFailed."""
         response = await self._send(session, "POST", f"/v1/alert-receivers/{quote(receiver, safe='')}/test")
         return decode(response, AlertTest, "answer")
 
     async def create_token(self, session: str) -> NewToken:
-        """Create a join token for one machine. Raises NotDone."""
+        """Create a join token for one machine. Raises RequestFailed."""
         response = await self._send(session, "POST", "/v1/tokens", body=encode(TokenRequest()), changes=True)
         return decode(response, NewToken, "answer")
 
     async def changes(self, session: str) -> AsyncIterator[StoreChange | None]:
-        """Yield None once connected, then each store change. Raises NotDone."""
+        """Yield None once connected, then each store change. Raises RequestFailed."""
         headers = {"authorization": f"Bearer {session}"}
         url = f"{DAEMON_URL}/v1/events?changes=true"
-        request = HttpRequest("GET", url, timeout_s=EVENTS_SILENCE_S, max_bytes=MAX_RESPONSE_BYTES, headers=headers)
+        request = HttpRequest("GET", url, timeout_s=EVENTS_TIMEOUT_S, max_bytes=MAX_RESPONSE_BYTES, headers=headers)
         try:
             async with self._http.stream(request) as response:
                 if response.status_code >= 300:
-                    raise NotDone(response.status_code, ())
+                    raise RequestFailed(response.status_code, ())
                 yield None
                 async for line in response.aiter_lines():
                     if line.startswith("data:"):
                         yield decode(line.removeprefix("data:").encode(), StoreChange, "event")
         except NoResponse as problem:
-            raise NotDone(503, (error("service_silent", problem=problem),)) from problem
+            raise RequestFailed(503, (error("service_silent", problem=problem),)) from problem
 
     async def sign_in(self, request: SignInRequest) -> SignInResponse:
-        """Start a session. Raises NotDone."""
+        """Start a session. Raises RequestFailed."""
         return decode(await self._send("", "POST", SIGN_IN_PATH, body=encode(request)), SignInResponse, "answer")
 
     async def sign_out(self, session: str) -> None:
-        """End a session. Raises NotDone."""
+        """End a session. Raises RequestFailed."""
         await self._send(session, "DELETE", SIGN_IN_PATH)
 
     async def _send(
@@ -143,29 +143,29 @@ class DaemonClient:
         except NoResponse as problem:
             if changes and problem.was_sent:
                 lost = error("answer_lost", receiver="the daemon of this node", problem=problem)
-                raise NotDone(504, (lost,)) from problem
-            raise NotDone(503, (error("service_silent", problem=problem),)) from problem
+                raise RequestFailed(504, (lost,)) from problem
+            raise RequestFailed(503, (error("service_silent", problem=problem),)) from problem
         if response.status >= 300:
-            raise NotDone(response.status, decode(response.content, ProblemDocument, "answer").problems)
+            raise RequestFailed(response.status, decode(response.content, ProblemDocument, "answer").problems)
         return response.content
 
 
-async def or_no_changes(changes: Awaitable[PastChanges]) -> PastChanges:
-    """Return past changes, or none if the store does not respond. Raises NotDone if the user lacks access."""
-    return await or_none(changes) or PastChanges(changes=(), total=0)
+async def history_or_empty(changes: Awaitable[PastChanges]) -> PastChanges:
+    """Return past changes, or none if the store does not respond. Raises RequestFailed if the user lacks access."""
+    return await view_or_none(changes) or PastChanges(changes=(), total=0)
 
 
-async def or_none(view: Awaitable[V]) -> V | None:
+async def view_or_none(view: Awaitable[V]) -> V | None:
     """Return a view, or None if the store does not respond because this node has no majority.
 
-    Raises NotDone if the user may not see the view.
+    Raises RequestFailed if the user may not see the view.
     """
     try:
         async with asyncio.timeout(HISTORY_TIMEOUT_S):
             return await view
     except TimeoutError:
         return None
-    except NotDone as problem:
+    except RequestFailed as problem:
         if problem.status < 500:
             raise
         return None

@@ -13,10 +13,10 @@ from quorate.model.base import Value
 from quorate.schema.fencing import FenceDeviceList
 from quorate.schema.tokens import TokenList
 from quorate.schema.users import SessionList, UserList
-from quorate.web.changing import Changing
+from quorate.web.changing import ChangePages
 from quorate.web.pages.settings import setting_row, setting_sections
-from quorate.web.screen import Screen
-from quorate.web.service import DaemonClient, NotDone
+from quorate.web.screen import Renderer
+from quorate.web.service import DaemonClient, RequestFailed
 
 V = TypeVar("V", bound=Value)
 
@@ -24,15 +24,15 @@ V = TypeVar("V", bound=Value)
 class SetupPages:
     """Shows the cluster's configuration."""
 
-    def __init__(self, daemon: DaemonClient, screen: Screen, changing: Changing) -> None:
-        self._daemon, self._screen, self._changing = daemon, screen, changing
+    def __init__(self, daemon: DaemonClient, renderer: Renderer, change_pages: ChangePages) -> None:
+        self._daemon, self._renderer, self._change_pages = daemon, renderer, change_pages
 
     async def settings(self, request: Request, session: str) -> Response:
         """Show an object's settings. The cluster's page also lists backups and join tokens."""
         summary, (kind, name, found) = await asyncio.gather(
-            self._screen.summary(session), self._changing.properties(request, session)
+            self._renderer.summary(session), self._change_pages.properties(request, session)
         )
-        return self._screen.show(
+        return self._renderer.show(
             "settings.html",
             session,
             summary,
@@ -49,23 +49,23 @@ class SetupPages:
         """Show the users and the active sessions."""
         del request
         summary, users, sessions = await asyncio.gather(
-            self._screen.summary(session),
+            self._renderer.summary(session),
             self._if_allowed(session, "/v1/users", UserList),
             self._if_allowed(session, "/v1/sessions", SessionList),
         )
-        return self._screen.show("users.html", session, summary, "settings", users=users, sessions=sessions)
+        return self._renderer.show("users.html", session, summary, "settings", users=users, sessions=sessions)
 
     async def fencing(self, request: Request, session: str) -> Response:
         """Show the fence devices."""
         del request
         summary, found = await asyncio.gather(
-            self._screen.summary(session), self._daemon.read(session, "/v1/fence", FenceDeviceList)
+            self._renderer.summary(session), self._daemon.read(session, "/v1/fence", FenceDeviceList)
         )
-        return self._screen.show("fencing.html", session, summary, "settings", content=found)
+        return self._renderer.show("fencing.html", session, summary, "settings", content=found)
 
     async def _if_allowed(self, session: str, path: str, kind: type[V]) -> V | None:
         """Return a view, or None if the user may not see it or the node cannot read it now."""
         try:
             return await self._daemon.read(session, path, kind)
-        except NotDone:
+        except RequestFailed:
             return None

@@ -15,7 +15,7 @@ _INVISIBLE: Final = {
 """Escapes for control and bidi characters. In a name or reason, they could hide text or reverse what follows."""
 
 
-def _visible(value: object) -> object:
+def _escape_controls(value: object) -> object:
     """Escape control characters in a template's output."""
     return value.translate(_INVISIBLE) if type(value) is str else value
 
@@ -26,7 +26,7 @@ def create_environment() -> Environment:
         loader=PackageLoader("quorate.web"),
         autoescape=True,
         undefined=StrictUndefined,
-        finalize=_visible,
+        finalize=_escape_controls,
         trim_blocks=True,
         lstrip_blocks=True,
     )

@@ -30,16 +30,16 @@ from quorate.schema.objects import LeaseChoice
 from quorate.schema.previews import Preview
 from quorate.schema.resource_types import TypeList
 from quorate.schema.resources import NewResource
-from quorate.web.dialogs import Dialogs, Show
+from quorate.web.dialogs import Dialogs, RenderPage
 from quorate.web.pages.dialog import Dialog, Field
 from quorate.web.pages.findings import Findings, findings_of
 from quorate.web.pages.quorum_choices import quorum_choices, quorum_dialog
-from quorate.web.service import DaemonClient, NotDone
+from quorate.web.service import DaemonClient, RequestFailed
 
-SERVICE: Final = "/make/service"
+SERVICE_WIZARD_PATH: Final = "/make/service"
 STEPS: Final = ("Template", "Settings", "Nodes", "Look and create")
 
-OWNERS: Final = frozenset({"possible_owners", "preferred_owners"})
+OWNER_SETTINGS: Final = frozenset({"possible_owners", "preferred_owners"})
 """The settings that are derived from the choice of nodes."""
 TYPE_PREFIXES: Final = {"unit": "systemd:", "disk": "systemd:", "agent": "ocf:"}
 """The name prefix of the resource types, for each template that asks for a type."""
@@ -48,7 +48,7 @@ TYPE_PREFIXES: Final = {"unit": "systemd:", "disk": "systemd:", "agent": "ocf:"}
 class Wizards:
     """Handles the wizard pages."""
 
-    def __init__(self, daemon: DaemonClient, dialogs: Dialogs, show: Show) -> None:
+    def __init__(self, daemon: DaemonClient, dialogs: Dialogs, show: RenderPage) -> None:
         self._daemon, self._dialogs, self._show = daemon, dialogs, show
 
     async def create_service(self, session: str, summary: ClusterSummary, answers: Mapping[str, str]) -> Response:
@@ -62,7 +62,7 @@ class Wizards:
         if step == len(STEPS):
             asked = () if answers.get("do") == "it" else resources_of(answers)
             chosen = [node for node in nodes if answers.get(NODE_PREFIX + node) != "never"]
-            note = (await self._preflight(session, asked)).still_open(chosen)
+            note = (await self._preflight(session, asked)).unresolved(chosen)
             warnings, _ = await self._check(session, {**answers, "lease_ms": ""})
             leases = summary.status.lease_choices if any(one.code == "lease_not_chosen" for one in warnings) else ()
             answers = answers if leases else {name: value for name, value in answers.items() if name != "lease_ms"}
@@ -78,7 +78,7 @@ class Wizards:
             problems = (*validate_answers(template, answers), *problems)
         names = {question.name for question in template.questions}
         at_field = {one.where.rpartition(".")[2]: one for one in reversed(problems)}  # the first problem wins
-        if step == 3 and has_errors(one for one in problems if not OWNERS.intersection(one.where.split("."))):
+        if step == 3 and has_errors(one for one in problems if not OWNER_SETTINGS.intersection(one.where.split("."))):
             step = 2  # the settings must be valid first
         resources = resources_of(answers) if answers.get("name") else ()
         order = {one.name: number for number, one in enumerate(reversed(resources))}
@@ -87,13 +87,13 @@ class Wizards:
             session,
             summary,
             "groups",
-            here=SERVICE,
+            here=SERVICE_WIZARD_PATH,
             steps=STEPS,
             step=step,
             templates=TEMPLATES,
             template=template,
             answers=answers,
-            kept=_kept(answers, names if step == 2 else set()),
+            kept=_hidden_fields(answers, names if step == 2 else set()),
             nodes=nodes,
             node_prefix=NODE_PREFIX,
             at_field=at_field,
@@ -138,7 +138,7 @@ class Wizards:
         if wants_token:
             try:
                 token = await self._daemon.create_token(session)
-            except NotDone as refused:
+            except RequestFailed as refused:
                 problems = refused.problems
         command = "sudo quorate node join -"
         return self._show("add-node.html", session, summary, "nodes", token=token, command=command, problems=problems)
@@ -160,7 +160,7 @@ class Wizards:
         async def check(resource: NewResource) -> CanRunResponse | None:
             try:
                 return await self._daemon.can_run(session, resource)
-            except NotDone:
+            except RequestFailed:
                 return None
 
         return findings_of(filter(None, await asyncio.gather(*map(check, resources))))
@@ -170,7 +170,7 @@ class Wizards:
         body = SeveralChanges(changes=changes_of(answers, resources_of(answers)))
         try:
             answer = await self._daemon.change(session, "POST", "/v1/changes", body, preview="true")
-        except NotDone as refused:
+        except RequestFailed as refused:
             return refused.problems, None
         return answer.warnings, answer.preview
 
@@ -198,12 +198,12 @@ def _last_step(answers: Mapping[str, str], note: str, leases: tuple[LeaseChoice,
         name=name,
         method="POST",
         path="/v1/changes",
-        here=SERVICE,
+        here=SERVICE_WIZARD_PATH,
         back=f"/groups/{quote(name)}",
         command=equivalent_command(answers),
         section="groups",
         body=SeveralChanges(changes=changes_of(answers, resources_of(answers)), title=f"Create {name}"),
-        kept={**_kept(answers, {"start", "lease_ms"}), "step": str(len(STEPS))},
+        kept={**_hidden_fields(answers, {"start", "lease_ms"}), "step": str(len(STEPS))},
         note=note,
         former_step=len(STEPS) - 1,
         fields=(
@@ -221,7 +221,7 @@ def _last_step(answers: Mapping[str, str], note: str, leases: tuple[LeaseChoice,
     )
 
 
-def _kept(answers: Mapping[str, str], shown: set[str]) -> dict[str, str]:
+def _hidden_fields(answers: Mapping[str, str], shown: set[str]) -> dict[str, str]:
     """Return the answers that the next page does not show, and must carry in hidden fields."""
     left_out = {"step", "shown", "exclude", "back_to", "do", "seen", "own_text", "reason", *shown}
     return {name: value for name, value in answers.items() if name not in left_out}

@@ -13,9 +13,9 @@ from quorate.model.problems import Problem, error, quoted
 from quorate.model.secret_rule import is_secret_name
 from quorate.schema.fencing import FenceChange, FenceDeviceView, NewFenceDevice
 from quorate.schema.users import PasswordRequest
-from quorate.web.pages.alerts import STORED
+from quorate.web.pages.alerts import STORED_SECRET_HINT
 from quorate.web.pages.dialog import Dialog, Field, Form
-from quorate.web.pages.settings import read_value
+from quorate.web.pages.settings import parse_value
 
 _ROLES: Final = (
     ("viewer", "viewer: only looks"),
@@ -24,7 +24,7 @@ _ROLES: Final = (
 )
 _AGENTS: Final = ("fence_ipmilan", "fence_redfish", "fence_idrac", "fence_ilo5", "fence_pve", "fence_virsh")
 _ACTIONS: Final = (("off", "power it off"), ("reboot", "restart it"))
-PLUG: Final = "plug:"
+PLUG_PREFIX: Final = "plug:"
 """Name prefix of the form fields that hold a node's plug on a fence device."""
 
 
@@ -48,7 +48,7 @@ _NUMBERS: Final = (
     _Number("retries", "--retries", "", "Retries", "how often a failed call of the agent is repeated"),
     _Number("timeout_s", "--call-timeout", "s", "Call timeout", "after this time, a call of the agent has failed"),
 )
-_USUAL: Final = NewFenceDevice(name="", agent="", plugs={})
+_DEFAULTS: Final = NewFenceDevice(name="", agent="", plugs={})
 
 
 def password_dialog(here: str, name: str, role: str, form: Form) -> Dialog:
@@ -80,13 +80,15 @@ def device_dialog(here: str, nodes: Iterable[str], current: FenceDeviceView | No
     name = current.name if current else form.get("name", "").strip()
     agent = form.get("agent", current.agent if current else "").strip()
     action = form.get("action", current.action if current else "")
-    typed = {node: form.get(PLUG + node, current.plugs.get(node, "") if current else "").strip() for node in nodes}
+    typed = {
+        node: form.get(PLUG_PREFIX + node, current.plugs.get(node, "") if current else "").strip() for node in nodes
+    }
     text = form.get("parameters", shlex.join(_pairs(current.parameters if current else {})))
     parameters, problems = _parameters(text)
-    needed = {"name": name, "agent": agent, PLUG + next(iter(typed)): any(typed.values())}
+    needed = {"name": name, "agent": agent, PLUG_PREFIX + next(iter(typed)): any(typed.values())}
     problems += tuple(error("answer_missing", where=field) for field, value in needed.items() if not value)
-    texts, numbers, wrong = _numbers(current, form)
-    problems += wrong
+    texts, numbers, invalid = _numbers(current, form)
+    problems += invalid
     secrets = {"password": form["password"]} if form.get("password") else {}
     wanted = NewFenceDevice(
         name=name,
@@ -97,7 +99,7 @@ def device_dialog(here: str, nodes: Iterable[str], current: FenceDeviceView | No
         action="reboot" if action == "reboot" else "off",
     )
     wanted = replace(wanted, **dict[str, Any](numbers))
-    stored = STORED if current and "password" in current.secrets else "is stored encrypted"
+    stored = STORED_SECRET_HINT if current and "password" in current.secrets else "is stored encrypted"
     made = Dialog(
         title="Add a fence device",
         name="",
@@ -106,7 +108,12 @@ def device_dialog(here: str, nodes: Iterable[str], current: FenceDeviceView | No
         here=here,
         back="/fencing",
         command=_command(
-            "create", wanted, "--agent", agent or "AGENT", *_options("--node", wanted.plugs), *_changed(wanted, _USUAL)
+            "create",
+            wanted,
+            "--agent",
+            agent or "AGENT",
+            *_options("--node", wanted.plugs),
+            *_changed(wanted, _DEFAULTS),
         ),
         section="settings",
         body=wanted,
@@ -117,7 +124,7 @@ def device_dialog(here: str, nodes: Iterable[str], current: FenceDeviceView | No
             Field("password", "Password", secrets.get("password", ""), hint=stored, is_secret=True),
             Field("action", "If a node is unreachable", action, _ACTIONS),
             *(
-                Field(PLUG + node, f"Plug of {node}", plug, hint="empty: not connected", section="Nodes")
+                Field(PLUG_PREFIX + node, f"Plug of {node}", plug, hint="empty: not connected", section="Nodes")
                 for node, plug in typed.items()
             ),
             *(
@@ -125,7 +132,7 @@ def device_dialog(here: str, nodes: Iterable[str], current: FenceDeviceView | No
                     one.name,
                     one.words,
                     texts[one.name],
-                    hint=f"{one.hint}; default: {one.text(_USUAL)}",
+                    hint=f"{one.hint}; default: {one.text(_DEFAULTS)}",
                     section="Order and times",
                 )
                 for one in _NUMBERS
@@ -173,13 +180,13 @@ def _numbers(current: FenceDeviceView | None, form: Form) -> tuple[dict[str, str
     """Return the text and value of each numeric setting, and the problems. An empty field means the default."""
     texts, numbers, problems = dict[str, str](), dict[str, int](), list[Problem]()
     for one in _NUMBERS:
-        shown = one.text(current) if current and one.text(current) != one.text(_USUAL) else ""
+        shown = one.text(current) if current and one.text(current) != one.text(_DEFAULTS) else ""
         text = texts[one.name] = form.get(one.name, shown).strip()
-        value = parse_amount(text, one.unit, bare="s") if one.unit else read_value("integer", text)
+        value = parse_amount(text, one.unit, bare="s") if one.unit else parse_value("integer", text)
         if isinstance(value, int):
             numbers[one.name] = value
         elif text:
-            example = format_amount(getattr(_USUAL, one.name) or 5000, one.unit)
+            example = format_amount(getattr(_DEFAULTS, one.name) or 5000, one.unit)
             problems.append(error("field_form", where=one.name, text=quoted(text), example=example))
     return texts, numbers, tuple(problems)
 
@@ -197,8 +204,8 @@ def _parameters(text: str) -> tuple[dict[str, str], tuple[Problem, ...]]:
     except ValueError:  # the user is still typing a quoted value
         words = text.split()
     pairs = {name: value for name, equals, value in (word.partition("=") for word in words) if name and equals}
-    wrong = [word for word in words if word.find("=") < 1]
-    problems = [error("agent_parameter_form", where="parameters", word=quoted(word)) for word in wrong]
+    invalid = [word for word in words if word.find("=") < 1]
+    problems = [error("agent_parameter_form", where="parameters", word=quoted(word)) for word in invalid]
     problems += [error("secret_in_field", where="parameters", property=name) for name in pairs if is_secret_name(name)]
     return {name: value for name, value in pairs.items() if not is_secret_name(name)}, tuple(problems)
 

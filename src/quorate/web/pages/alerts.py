@@ -13,7 +13,7 @@ from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.alerts import AlertList, AlertReceiverChange, AlertReceiverView, AlertView, NewAlertReceiver
 from quorate.web.pages.dialog import Dialog, Field, Form
 
-_WAYS: Final[tuple[tuple[AlertMode, str], ...]] = (
+_MODES: Final[tuple[tuple[AlertMode, str], ...]] = (
     ("mail", "mail"),
     ("webhook", "a webhook"),
     ("command", "a program on the node that sends the alert"),
@@ -35,7 +35,7 @@ _SECRETS: Final[dict[AlertMode, tuple[tuple[str, str], ...]]] = {
     "command": (),
 }
 """The secrets that each kind of receiver can have, with their labels."""
-STORED: Final = "is set, and never shown; if this field is empty, the stored value stays"
+STORED_SECRET_HINT: Final = "is set, and never shown; if this field is empty, the stored value stays"
 
 
 class AlertRow(LocalValue):
@@ -70,7 +70,7 @@ def _row(summary: ClusterSummary, alert: AlertView) -> AlertRow:
 
 def new_receiver_dialog(here: str, form: Form) -> Dialog:
     """Return the dialog that creates a receiver."""
-    wanted = _typed(form, NewAlertReceiver(name=form.get("name", "").strip(), way="mail"))
+    wanted = _from_form(form, NewAlertReceiver(name=form.get("name", "").strip(), way="mail"))
     target = wanted.target or ("-" if "url" in wanted.secrets else "TARGET")
     options = _options(wanted, NewAlertReceiver(name="", way=wanted.way, target=wanted.target))
     argv = ("quorate", "alert", "create", wanted.name or "NAME", f"--{wanted.way}", target, *options)
@@ -92,7 +92,7 @@ def new_receiver_dialog(here: str, form: Form) -> Dialog:
 def change_receiver_dialog(here: str, path: str, receiver: AlertReceiverView, form: Form) -> Dialog:
     """Return the dialog that changes a receiver. An empty secret field keeps the stored secret."""
     current = NewAlertReceiver(name=receiver.name, **{name: getattr(receiver, name) for name in _SETTINGS})
-    wanted = _typed(form, current)
+    wanted = _from_form(form, current)
     return Dialog(
         title="Change receiver {}",
         name=receiver.name,
@@ -108,9 +108,9 @@ def change_receiver_dialog(here: str, path: str, receiver: AlertReceiverView, fo
     )
 
 
-def _typed(form: Form, current: NewAlertReceiver) -> NewAlertReceiver:
+def _from_form(form: Form, current: NewAlertReceiver) -> NewAlertReceiver:
     """Return the receiver with the form's values applied."""
-    way = next((one for one, _ in _WAYS if one == form.get("way")), current.way)
+    way = next((one for one, _ in _MODES if one == form.get("way")), current.way)
     return replace(
         current,
         way=way,
@@ -134,13 +134,19 @@ def _fields(wanted: NewAlertReceiver, stored: Collection[str] = ()) -> tuple[Fie
     way, server_hint = wanted.way, "HOST:PORT; empty: that of the node that sends the alert"
     users = {"mail": "User at the mail server", "command": "User who runs the program"}
     return (
-        Field("way", "Gets messages by", way, _WAYS),
+        Field("way", "Gets messages by", way, _MODES),
         Field("target", _TARGETS[way], wanted.target),
         Field("severity", "Is told about", wanted.severity, _SEVERITIES),
         *((Field("server", "Mail server", wanted.server, hint=server_hint),) if way == "mail" else ()),
         *((Field("user", users[way], wanted.user),) if way in users else ()),
         *(
-            Field(name, words, wanted.secrets.get(name, ""), hint=STORED if name in stored else "", is_secret=True)
+            Field(
+                name,
+                words,
+                wanted.secrets.get(name, ""),
+                hint=STORED_SECRET_HINT if name in stored else "",
+                is_secret=True,
+            )
             for name, words in _SECRETS[way]
         ),
     )

@@ -9,7 +9,7 @@ from quorate.schema.availability import AvailabilityList, GroupAvailabilityView
 from quorate.web.pages.long_lists import MAX_ROWS
 
 
-class GroupMonth(LocalValue):
+class AvailabilityRow(LocalValue):
     """One group's availability in one month."""
 
     group: str
@@ -30,7 +30,7 @@ class AvailabilityPage(LocalValue):
     following: str
     """The next month, or "" if it has not started."""
     summary: str
-    rows: tuple[GroupMonth, ...]
+    rows: tuple[AvailabilityRow, ...]
     last: str
     """The last group on this page, or "" if this is the last page."""
 
@@ -46,21 +46,21 @@ def availability_page(found: AvailabilityList, now: str, text: str, after: str) 
     interrupted = sum(one.interrupted_s > 0 for one in found.groups)
     return AvailabilityPage(
         month=found.month,
-        former=_neighbour(found.month, -1) if found.groups else "",
-        following=_neighbour(found.month, 1) if found.month < now else "",
+        former=_add_months(found.month, -1) if found.groups else "",
+        following=_add_months(found.month, 1) if found.month < now else "",
         summary=f"{pluralize(interrupted, 'group')} {'was' if interrupted == 1 else 'were'} interrupted.",
-        rows=tuple(map(group_month, page)),
+        rows=tuple(map(availability_row, page)),
         last=page[-1].group if len(wanted) > begin + MAX_ROWS else "",
     )
 
 
-def group_month(one: GroupAvailabilityView) -> GroupMonth:
+def availability_row(one: GroupAvailabilityView) -> AvailabilityRow:
     """Format a group's availability in a month."""
     causes = tuple((capitalized(readable(cause.cause)), downtime_text(cause)) for cause in one.interruptions)
-    return GroupMonth(one.group, uptime_text(one), duration_text(one.interrupted_s), causes)
+    return AvailabilityRow(one.group, uptime_text(one), duration_text(one.interrupted_s), causes)
 
 
-def _neighbour(month: str, step: int) -> str:
+def _add_months(month: str, step: int) -> str:
     """Return the month that is `step` months later."""
     year, number = map(int, month.split("-"))
     later = 12 * year + number - 1 + step

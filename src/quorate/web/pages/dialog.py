@@ -24,7 +24,7 @@ from quorate.web.pages.settings import (
     definition_of,
     format_setting,
     label,
-    read_value,
+    parse_value,
     section_of,
     value_changes,
 )
@@ -33,7 +33,7 @@ Form = Mapping[str, str]
 NODE_STOP_VERBS: Final = frozenset(("stop", "restart", "evict"))
 MOVE_BACK: Final = "move-back"
 """The action that moves several groups back to their previous nodes."""
-SETTING: Final = "set:"
+SETTING_PREFIX: Final = "set:"
 """Name prefix of the form fields for a resource type's properties, which can have any name."""
 
 
@@ -87,13 +87,13 @@ class Dialog(LocalValue):
     """True if the change deletes the object, and with it its page."""
     undo: str = ""
     """The path of a dialog that undoes the change. If empty, the history may still be able to revert it."""
-    has_id: bool = True
+    has_change_id: bool = True
     """False if the console cannot choose the change id, because another node executes the change."""
     has_override: bool = False
     """True if the user can force the change although something forbids it."""
     problems: tuple[Problem, ...] = ()
     """Validation errors in the fields, which prevent a request to the cluster."""
-    loses: str = ""
+    fenced_node: str = ""
     """The node that the change powers off. The consequences shown are those of losing it."""
     undoes: tuple[ValueChanges, ...] = ()
     """The values of the past change that this one reverts."""
@@ -104,16 +104,18 @@ class Dialog(LocalValue):
         return self.title.replace("{}", self.name)
 
 
-def act_dialog(here: str, kind: str, name: str, verb: str, summary: ClusterSummary, form: Form) -> Dialog | None:
+def action_dialog(here: str, kind: str, name: str, verb: str, summary: ClusterSummary, form: Form) -> Dialog | None:
     """Return the dialog for an action on an object, or None if there is no such action."""
     found = next((one for one in ACTIONS.items() if one[0] == (kind, verb)), None)
     if found is None:
         return None
     (known_kind, _), action = found
-    return _act(here, known_kind, name, verb, action, summary, form)
+    return _action_dialog(here, known_kind, name, verb, action, summary, form)
 
 
-def _act(here: str, kind: Kind, name: str, verb: str, action: Action, summary: ClusterSummary, form: Form) -> Dialog:
+def _action_dialog(
+    here: str, kind: Kind, name: str, verb: str, action: Action, summary: ClusterSummary, form: Form
+) -> Dialog:
     nodes = tuple(
         node.name
         for node in summary.status.nodes
@@ -145,9 +147,9 @@ def _act(here: str, kind: Kind, name: str, verb: str, action: Action, summary: C
         typed_name=name if action.is_irreversible else "",
         ends_object=action.ends_object,
         undo=_undo(kind, name, verb, action, summary),
-        has_id=not action.runs_on_named_node,
+        has_change_id=not action.runs_on_named_node,
         has_override=bool(action.override) and not form.get(OVERRIDE),
-        loses=name if verb == "fence" else "",
+        fenced_node=name if verb == "fence" else "",
     )
 
 
@@ -167,7 +169,7 @@ def _undo(kind: Kind, name: str, verb: str, action: Action, summary: ClusterSumm
     return f"{here}/{action.opposite}" if action.opposite else ""
 
 
-def several_dialog(here: str, verb: str, summary: ClusterSummary, form: Form) -> Dialog | None:
+def bulk_action_dialog(here: str, verb: str, summary: ClusterSummary, form: Form) -> Dialog | None:
     """Return the dialog for an action on the groups in the field `group`, or None if there is nothing to do.
 
     With the verb `move-back`, the field `to` names one node per group.
@@ -179,7 +181,7 @@ def several_dialog(here: str, verb: str, summary: ClusterSummary, form: Form) ->
     if not names or len(names) != len(nodes) or action is None or action.is_irreversible:
         return None
     forms = {name: {**form, "object": name, "to": node} for name, node in zip(names, nodes, strict=True)}
-    one = _act(here, "groups", names[0], verb, action, summary, form)
+    one = _action_dialog(here, "groups", names[0], verb, action, summary, form)
     requests = tuple(
         ChangeRequest(path="/".join(("/v1", *action_path("groups", name, verb))), body=action.body(given))
         for name, given in forms.items()
@@ -212,9 +214,9 @@ def _path_back(groups: Sequence[tuple[str, str]]) -> str:
 
 def settings_dialog(here: str, kind: str, name: str, known: Sequence[PropertyView], form: Form) -> Dialog:
     """Return the dialog that changes one or several settings of an object."""
-    texts = typed_settings(kind, known, form)
+    texts = entered_settings(kind, known, form)
     changed = texts if len(known) == 1 else changed_settings(kind, known, texts)
-    values = {one.name: read_value(one.kind, texts[one.name]) for one in known if one.name in changed}
+    values = {one.name: parse_value(one.kind, texts[one.name]) for one in known if one.name in changed}
     about = f"{label(known[0].name).lower()} of {name}" if len(known) == 1 else f"settings of {name}"
     return Dialog(
         title="Change {}",
@@ -231,9 +233,9 @@ def settings_dialog(here: str, kind: str, name: str, known: Sequence[PropertyVie
     )
 
 
-def typed_settings(kind: str, known: Sequence[PropertyView], form: Form) -> dict[str, str]:
+def entered_settings(kind: str, known: Sequence[PropertyView], form: Form) -> dict[str, str]:
     """Return the text in each setting's field."""
-    return {one.name: form.get(SETTING + one.name, format_setting(kind, one.name, one.value)) for one in known}
+    return {one.name: form.get(SETTING_PREFIX + one.name, format_setting(kind, one.name, one.value)) for one in known}
 
 
 def changed_settings(kind: str, known: Sequence[PropertyView], texts: Mapping[str, str]) -> dict[str, str]:
@@ -253,7 +255,7 @@ def setting_field(kind: str, known: PropertyView, text: str) -> Field:
             limits = f"{format_amount(low, known.unit)} to {format_amount(high, known.unit)}"
     default = format_setting(kind, known.name, known.default)
     return Field(
-        SETTING + known.name,
+        SETTING_PREFIX + known.name,
         label(known.name),
         text,
         (("", "default"), *((value, value) for value in choices)) if choices else (),

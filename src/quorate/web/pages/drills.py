@@ -14,7 +14,7 @@ from quorate.schema.drills import DrillList, DrillView
 from quorate.web.pages.dialog import Dialog, Field, Form
 from quorate.web.pages.long_lists import MAX_ROWS
 
-SCHEDULE: Final = "drill_interval_days,drill_hour,drill_kind"
+SCHEDULE_SETTINGS: Final = "drill_interval_days,drill_hour,drill_kind"
 """The settings for scheduled drills, as listed in the path of their dialog."""
 KINDS: Final[Mapping[DrillKind, tuple[str, str]]] = {
     "drain": ("drain a node", "All groups leave the node, as before a maintenance. Then it takes groups again."),
@@ -23,7 +23,7 @@ KINDS: Final[Mapping[DrillKind, tuple[str, str]]] = {
     "isolate": ("isolate a node", "The node does not reach the others for some seconds. Its groups start elsewhere."),
 }
 """The short and long description of each kind of drill."""
-_SIGNS: Final[Mapping[DrillState, str]] = {
+_ICONS: Final[Mapping[DrillState, str]] = {
     "starting": "wait",
     "running": "half",
     "succeeded": "on",
@@ -77,7 +77,7 @@ def _row(summary: ClusterSummary, one: DrillView) -> DrillRow:
         at=summary.clock.when(one.at),
         what=f"{one.kind} {one.target}",
         author=one.author or "the schedule",
-        sign=_SIGNS[one.state],
+        sign=_ICONS[one.state],
         result=capitalized(one.sentence),
         recovery=seconds(round(1000 * one.duration_s)) if one.duration_s else "",
         groups=", ".join(f"{group.group} {seconds(group.away_ms)}" for group in one.groups),

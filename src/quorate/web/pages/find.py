@@ -26,7 +26,7 @@ PAGES: Final = frozenset(
 """The pages that users can open by name."""
 
 
-class Found(LocalValue):
+class SearchResult(LocalValue):
     """One object whose name matches."""
 
     kind: Kind | Literal["networks"]
@@ -38,17 +38,17 @@ class Found(LocalValue):
         return "/networks" if self.kind == "networks" else f"/{self.kind}/{quote(self.name, safe='')}"
 
 
-def find(status: ClusterStatus, text: str) -> tuple[Found, ...]:
+def find(status: ClusterStatus, text: str) -> tuple[SearchResult, ...]:
     """Return the objects whose names contain the text."""
     names: list[tuple[Kind | Literal["networks"], str]] = [("groups", group.name) for group in status.groups]
     names += [("nodes", node.name) for node in status.nodes]
     names += [("networks", network.name) for network in status.networks]
     names += [("resources", resource.full_name) for group in status.groups for resource in group.resources]
     wanted = text.casefold().strip()
-    return tuple(Found(kind, name) for kind, name in names if wanted in name.casefold())
+    return tuple(SearchResult(kind, name) for kind, name in names if wanted in name.casefold())
 
 
-def _by_name(status: ClusterStatus) -> dict[str, Found]:
+def _by_name(status: ClusterStatus) -> dict[str, SearchResult]:
     """Return all objects by lowercase name. A resource with a unique name is also listed without its group."""
     objects = {found.name.casefold(): found for found in reversed(find(status, ""))}
     counts = Counter(name.rpartition("/")[2] for name in objects)
@@ -61,7 +61,7 @@ def find_page(text: str) -> str:
     return f"/{name}" if name in PAGES else ""
 
 
-def owner_of_settings(status: ClusterStatus, text: str) -> tuple[Found | None, str]:
+def split_settings_query(status: ClusterStatus, text: str) -> tuple[SearchResult | None, str]:
     """Return the object named in a settings search, and the rest of the text.
 
     `web priority` searches the settings of the object `web`. Without an object's name, the cluster's settings are
@@ -82,17 +82,17 @@ def find_settings(settings: Iterable[PropertyView], text: str) -> tuple[Property
     return tuple(one for one in settings if wanted and wanted in f"{one.name} {one.alias}".casefold())
 
 
-def find_act(status: ClusterStatus, text: str) -> str:
+def find_action(status: ClusterStatus, text: str) -> str:
     """Return the path of the dialog for a text such as `move web-shop to n3`, or "" if none matches."""
     words = text.split()
     objects = _by_name(status)
     named = [objects[word.casefold()] for word in words if word.casefold() in objects]
-    acts = [word.casefold() for word in words if word.casefold() not in objects]
-    if not named or not acts:
+    verbs = [word.casefold() for word in words if word.casefold() not in objects]
+    if not named or not verbs:
         return ""
-    acts = [VERB_ALIASES.get((named[0].kind, act), act) for act in acts]
-    verb = next((act for act in (" ".join(acts), acts[0], acts[-1]) if (named[0].kind, act) in ACTIONS), "")
-    if (acts[0] == "drain" and len(named) > 1) or verb == "move":
+    verbs = [VERB_ALIASES.get((named[0].kind, act), act) for act in verbs]
+    verb = next((act for act in (" ".join(verbs), verbs[0], verbs[-1]) if (named[0].kind, act) in ACTIONS), "")
+    if (verbs[0] == "drain" and len(named) > 1) or verb == "move":
         target = next((f"?to={quote(found.name)}" for found in named[1:] if found.kind == "nodes"), "")
         return f"{named[0].link}/{verb or 'drain'}{target}"
     return f"{named[0].link}/{verb}" if verb else ""

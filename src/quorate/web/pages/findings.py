@@ -38,7 +38,7 @@ class Findings(LocalValue):
         """Return all failed checks."""
         return tuple(_finding(check) for check in self.checks if not check.passed)
 
-    def still_open(self, nodes: Collection[str]) -> str:
+    def unresolved(self, nodes: Collection[str]) -> str:
         """Describe what failed or is unknown on the nodes that may run the service. Return "" if nothing."""
         wrong = [check.what for check in self.checks if not check.passed and set(check.failed_on) & set(nodes)]
         if silent := [node for node in self.silent if node in nodes]:

@@ -21,8 +21,8 @@ from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList
 from quorate.schema.objects import CloneInstanceView, GroupView, NodeView, PlacesList, ReplicationView, ResourceView
 from quorate.web.pages.long_lists import MAX_ROWS
-from quorate.web.pages.settings import shown_value
-from quorate.web.pages.trouble import ShownLog, Trouble, group_trouble
+from quorate.web.pages.settings import format_value
+from quorate.web.pages.trouble import LogExcerpt, ProblemPanel, group_panel
 
 MAX_COLUMNS: Final = 16
 _PLACEMENT: Final = {
@@ -78,7 +78,7 @@ class GroupRows(LocalValue):
     """The table's node columns. Empty if the cluster has too many nodes."""
 
 
-def has_columns(summary: ClusterSummary) -> bool:
+def has_node_columns(summary: ClusterSummary) -> bool:
     """Return True if the cluster is small enough for one column per node in the group list."""
     return len(summary.status.nodes) <= MAX_COLUMNS and len(summary.status.groups) <= MAX_ROWS
 
@@ -162,7 +162,7 @@ class ResourceRow(LocalValue):
     since: str
 
 
-class PlaceRow(LocalValue):
+class PlacementRow(LocalValue):
     """One node, and whether it can run the group."""
 
     node: str
@@ -183,7 +183,7 @@ class GroupPage(LocalValue):
     is_wanted: bool
     """True if the desired state is online."""
     is_running: bool
-    trouble: Trouble | None
+    trouble: ProblemPanel | None
     headline: str
     """Empty if the problem panel shows the headline, or if it may be stale."""
     why: tuple[str, ...]
@@ -193,7 +193,7 @@ class GroupPage(LocalValue):
     replication: ReplicationView | None
     replica_notes: tuple[tuple[str, str], ...]
     """The lag and the notes of each replica, as text."""
-    places: tuple[PlaceRow, ...]
+    places: tuple[PlacementRow, ...]
     place: str
     """A description of where a cloned group runs. Empty for other groups."""
     copies: tuple[tuple[CloneInstanceView, Badge], ...]
@@ -208,12 +208,12 @@ def group_page(
     dependencies: GroupDependencies,
     changes: PastChanges,
     incidents: IncidentList,
-    log: ShownLog | None,
+    log: LogExcerpt | None,
 ) -> GroupPage:
     """Return the content of a group's page."""
     group = for_display(group, summary.clock)
     states = {node.name: node.state for node in summary.status.nodes}
-    trouble = group_trouble(summary, group, found, log)
+    trouble = group_panel(summary, group, found, log)
     is_told = trouble is not None and trouble.headline == found.headline
     ordered, lanes, lines = _in_start_order(dependencies.resources)
     sign = group_badge(group.state, group.desired_state, is_old=summary.is_old)
@@ -238,7 +238,7 @@ def group_page(
         if group.replication
         else (),
         places=tuple(
-            PlaceRow(
+            PlacementRow(
                 one.node,
                 "down" if states.get(one.node) == "down" else "here" if one.owner else "yes" if one.rank else "no",
                 "" if one.owner else one.why,
@@ -270,7 +270,7 @@ def _resource_row(summary: ClusterSummary, resource: ResourceView) -> ResourceRo
 
 def _first_value(resource: ResourceView) -> str:
     """Return the first property that is set. It best identifies a resource, like its address or command."""
-    return next((shown_value(value) for value in resource.properties.values() if value not in (None, "", [])), "")
+    return next((format_value(value) for value in resource.properties.values() if value not in (None, "", [])), "")
 
 
 def _in_start_order(
@@ -303,7 +303,7 @@ def _settings(group: GroupView, nodes: int) -> tuple[tuple[str, str], ...]:
         shown.insert(0, ("Depends on", group.depends_on))
     for name, words in _PLACEMENT.items():
         if (value := group.properties.get(name)) not in (None, "", []):
-            shown.append((words, shown_value(value)))
+            shown.append((words, format_value(value)))
     threshold = group.properties.get("failover_threshold")
     maximum = nodes - 1 if threshold == NEVER_MS else threshold
     shown.append(("Failovers", f"{group.failovers} of {maximum} within {group.properties.get('failover_period_h')} h"))

@@ -15,7 +15,7 @@ from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentView
 
 
-class Course(LocalValue):
+class GroupOutage(LocalValue):
     """One group's outage, split into phases."""
 
     group: str
@@ -35,7 +35,7 @@ class IncidentPage(LocalValue):
     """The node that failed, if it is still down."""
     before: tuple[tuple[str, ChangeLine], ...]
     """What preceded the incident: the last change and the previous incident."""
-    courses: tuple[Course, ...]
+    courses: tuple[GroupOutage, ...]
     whole_ms: float
     scale: tuple[str, ...]
     timeline: tuple[IncidentEntry, ...]
@@ -49,7 +49,7 @@ def incident_page(summary: ClusterSummary, found: IncidentView, changes: PastCha
     for one in sorted(found.groups, key=lambda one: _total_ms(one.durations)):
         phases, whole = _phases(one.durations), _total_ms(one.durations)
         words = "online" if one.outcome == "online" else one.why or readable(one.outcome)
-        courses.append(Course(one.group, one.owner, words, phases, whole / 1000))
+        courses.append(GroupOutage(one.group, one.owner, words, phases, whole / 1000))
     longest_s = max((course.seconds for course in courses), default=0.0)
     step_s = max(1, math.ceil(longest_s / 7))
     scale = tuple(f"{number * step_s} s" for number in range(7))

@@ -11,7 +11,7 @@ from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.networks import PathMatrix, PathView
 from quorate.schema.objects import NetworkView
 
-PLACES: Final = ("first", "second", "third")
+ORDINALS: Final = ("first", "second", "third")
 USED_BY: Final = {"cluster": "nodes", "client": "clients", "both": "nodes and clients", "none": "nobody"}
 
 
@@ -47,7 +47,7 @@ class Matrix(LocalValue):
     bad: int
 
 
-class OnePath(LocalValue):
+class PathDetails(LocalValue):
     """The details of one direction of a path."""
 
     network: str
@@ -63,7 +63,7 @@ class NetworksPage(LocalValue):
     is_clean: bool
     networks: tuple[NetworkRow, ...]
     matrices: tuple[Matrix, ...]
-    path: OnePath | None
+    path: PathDetails | None
 
 
 def networks_page(summary: ClusterSummary, found: PathMatrix, params: Mapping[str, str]) -> NetworksPage:
@@ -80,7 +80,9 @@ def networks_page(summary: ClusterSummary, found: PathMatrix, params: Mapping[st
     order = {
         name: number
         for number, name in enumerate(
-            one.name for one in sorted(summary.status.networks, key=lambda one: one.metric) if one.role in _OF_NODES
+            one.name
+            for one in sorted(summary.status.networks, key=lambda one: one.metric)
+            if one.role in _HEARTBEAT_ROLES
         )
     }
     return NetworksPage(
@@ -92,7 +94,7 @@ def networks_page(summary: ClusterSummary, found: PathMatrix, params: Mapping[st
     )
 
 
-_OF_NODES: Final = frozenset(("cluster", "both"))
+_HEARTBEAT_ROLES: Final = frozenset(("cluster", "both"))
 
 
 def _summary(made: tuple[Matrix, ...], clean: list[str], up: int) -> str:
@@ -115,7 +117,7 @@ def _row(network: NetworkView, order: Mapping[str, int]) -> NetworkRow:
         readable(network.state),
         USED_BY.get(network.role, network.role),
         ", ".join(network.prefixes),
-        "not for heartbeats" if place is None else PLACES[place] if place < len(PLACES) else str(place + 1),
+        "not for heartbeats" if place is None else ORDINALS[place] if place < len(ORDINALS) else str(place + 1),
         sum(one.state == "up" for one in network.interfaces),
         len(network.interfaces),
     )
@@ -155,7 +157,7 @@ def _cell(path: PathView | None, *, own: bool) -> Cell:
     return Cell("good", f"{path.round_trip_us / 1000:.2f}" if path.round_trip_us >= 0 else "heard")
 
 
-def _path_details(path: PathView, found: PathMatrix) -> OnePath:
+def _path_details(path: PathView, found: PathMatrix) -> PathDetails:
     """Describe one direction of a path, and what its packet loss means for the two nodes."""
     pair = {path.hearer, path.sender}
     others = [one for one in found.paths if {one.hearer, one.sender} == pair and one.network != path.network]
@@ -178,4 +180,4 @@ def _path_details(path: PathView, found: PathMatrix) -> OnePath:
         lately = f"{path.missing} of the last {pluralize(path.expected, 'heartbeat')} did not arrive"
         lately = lately if path.missing else "every heartbeat has arrived"
         facts.insert(0, ("Lately", lately if path.heard else "no heartbeat arrives"))
-    return OnePath(path.network, path.sender, path.hearer, tuple(facts))
+    return PathDetails(path.network, path.sender, path.hearer, tuple(facts))

@@ -14,7 +14,7 @@ from quorate.schema.fencing import FenceDeviceList
 from quorate.schema.history import PastChanges
 from quorate.schema.objects import InterfaceList, InterfaceView, NodeView
 from quorate.schema.previews import LossView
-from quorate.web.pages.trouble import Trouble, node_trouble
+from quorate.web.pages.trouble import ProblemPanel, node_panel
 
 MAX_NAMES: Final = 5
 """Longer lists of groups with the same reason are shown only as a count."""
@@ -79,7 +79,7 @@ class NodePage(LocalValue):
     node: NodeView
     sign: Badge
     since: str
-    trouble: Trouble | None
+    trouble: ProblemPanel | None
     groups: tuple[HostedGroup, ...]
     elsewhere: tuple[tuple[str, str], ...]
     interfaces: tuple[InterfaceView, ...]
@@ -129,7 +129,7 @@ def node_page(
         node=node,
         sign=node_badge(node),
         since=_since(summary, node),
-        trouble=node_trouble(node, found),
+        trouble=node_panel(node, found),
         groups=groups,
         elsewhere=tuple(elsewhere),
         interfaces=tuple(one for one in interfaces.interfaces if one.node == node.name),

@@ -108,7 +108,7 @@ def offline_by_request(status: ClusterStatus) -> tuple[str, ...]:
     return names if len(names) <= MAX_OFFLINE else ()
 
 
-def in_trouble(summary: ClusterSummary) -> list[GroupView]:
+def problem_groups(summary: ClusterSummary) -> list[GroupView]:
     """Return the groups that get a problem panel on the overview."""
     return [group for group in unserved_groups(summary.status) if not is_in_transition(group)][:MAX_PANELS]
 
@@ -125,7 +125,7 @@ def overview(
             if instance.state != "offline":
                 placed.setdefault(instance.node, []).append(replace(group, state=instance.state))
     risky = without_failover_target(summary.forecast).keys()
-    explained = in_trouble(summary)
+    explained = problem_groups(summary)
     return Overview(
         (_served_card(summary, offline), _risk_card(summary), _change_card(summary, last)),
         is_large,

@@ -24,12 +24,12 @@ class QuorumChoice(LocalValue):
     kind: StorageKind = ""
     question: str = ""
     example: str = ""
-    only_two: bool = False
+    needs_two_nodes: bool = False
     """True if only a two-node cluster can use it."""
 
     def survives(self, nodes: int) -> str:
         """Describe how many simultaneous failures the cluster survives."""
-        if self.only_two:
+        if self.needs_two_nodes:
             return "the failure of one node"
         losses = (nodes + bool(self.option) - 1) // 2
         what = "machine" if self.option else "node"
@@ -77,7 +77,7 @@ QUORUM_CHOICES: Final = (
         "share",
         "Directory",
         "/mnt/share/quorum",
-        only_two=True,
+        needs_two_nodes=True,
     ),
     QuorumChoice(
         "s3",
@@ -88,7 +88,7 @@ QUORUM_CHOICES: Final = (
         "s3",
         "Address of the bucket",
         "s3://BUCKET/PREFIX?region=NAME",
-        only_two=True,
+        needs_two_nodes=True,
     ),
     QuorumChoice(
         "azure",
@@ -99,20 +99,20 @@ QUORUM_CHOICES: Final = (
         "azure",
         "Address of the container",
         "azure://CONTAINER/PREFIX?account=NAME",
-        only_two=True,
+        needs_two_nodes=True,
     ),
 )
 
 
 def quorum_choices(nodes: int) -> tuple[QuorumChoice, ...]:
     """Return the choices available to a cluster with this many nodes."""
-    return tuple(choice for choice in QUORUM_CHOICES if nodes == 2 or not choice.only_two)
+    return tuple(choice for choice in QUORUM_CHOICES if nodes == 2 or not choice.needs_two_nodes)
 
 
 def quorum_dialog(here: str, choice: QuorumChoice, form: Mapping[str, str]) -> Dialog:
     """Return the dialog that sets the chosen quorum model."""
-    place = form.get(choice.option, "") if choice.option else ""
-    option = (f"--{choice.option}", place) if choice.option else ()
+    location = form.get(choice.option, "") if choice.option else ""
+    option = (f"--{choice.option}", location) if choice.option else ()
     return Dialog(
         title="Set {}",
         name="the quorum",
@@ -122,8 +122,8 @@ def quorum_dialog(here: str, choice: QuorumChoice, form: Mapping[str, str]) -> D
         back="/quorum",
         command=shlex.join(("quorate", "quorum", "set", choice.model, *option, "--wait")),
         section="quorum",
-        body={"model": choice.model, **({choice.option: place} if choice.option else {})},
-        fields=(Field(choice.option, choice.question, place, hint=f"such as {choice.example}"),)
+        body={"model": choice.model, **({choice.option: location} if choice.option else {})},
+        fields=(Field(choice.option, choice.question, location, hint=f"such as {choice.example}"),)
         if choice.option
         else (),
         note=f"{choice.title}. Groups keep running while the votes change.",

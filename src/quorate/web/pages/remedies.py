@@ -18,7 +18,7 @@ from quorate.model.shown_text import capitalized
 from quorate.output.actions import ACTIONS, Kind
 from quorate.schema.explanations import CandidateView, GroupExplanation
 from quorate.schema.objects import ReasonView
-from quorate.web.pages.dialog import SETTING
+from quorate.web.pages.dialog import SETTING_PREFIX
 
 MAX_REMEDIES: Final = 3
 _COMMAND: Final = re.compile(r"(?P<lead>run: |: )?\bquorate (?P<words>[^,;(]+?)(?=[,;]| \(|\. |\.?$)")
@@ -46,25 +46,25 @@ class Remedy(LocalValue):
     buttons: tuple[Button, ...] = ()
 
 
-def page_of(kind: Kind, name: str) -> str:
+def object_path(kind: Kind, name: str) -> str:
     """Return the path of an object's page."""
     return f"/{kind}/{quote(name, safe='')}"
 
 
-def see(kind: Kind, name: str) -> Button:
+def view_button(kind: Kind, name: str) -> Button:
     """Return a button that links to an object's page."""
-    return Button(f"See {name}", page_of(kind, name))
+    return Button(f"See {name}", object_path(kind, name))
 
 
-def act(kind: Kind, name: str, verb: str, **query: str) -> Button:
+def action_button(kind: Kind, name: str, verb: str, **query: str) -> Button:
     """Return a button that opens an action's dialog."""
-    link = f"{page_of(kind, name)}/{verb}{'?' if query else ''}{urlencode(query)}"
+    link = f"{object_path(kind, name)}/{verb}{'?' if query else ''}{urlencode(query)}"
     return Button(f"{ACTIONS[kind, verb].title.replace('{}', name)}…", link)
 
 
-def change(resource: str) -> Button:
+def edit_button(resource: str) -> Button:
     """Return a button that opens a resource's settings dialog."""
-    return Button(f"Change {resource.rpartition('/')[2]}…", f"{page_of('resources', resource)}/change")
+    return Button(f"Change {resource.rpartition('/')[2]}…", f"{object_path('resources', resource)}/change")
 
 
 def remedy_of(text: str) -> Remedy:
@@ -92,25 +92,25 @@ def _button(argv: Sequence[str]) -> Button | None:
     """Return the button that is equivalent to a command, or None if there is none."""
     match argv:
         case ["explain", noun, name] | [noun, "show", name] if noun in _KINDS:
-            return see(_KINDS[noun], name)
+            return view_button(_KINDS[noun], name)
         case ["what-if", "--node-loss", name]:
-            return see("nodes", name)
+            return view_button("nodes", name)
         case ["replica", "list", name]:
-            return see("groups", name)
+            return view_button("groups", name)
         case ["resource", "set", name, pair] if find_common(RESOURCE_PROPERTIES, pair.partition("=")[0]):
             setting, _, value = pair.partition("=")
             return _setting("resource", name, setting, value.split())
         case ["logs", name, *_] if name != "--runs":
-            return Button(f"See the log of {name}", f"{page_of('resources', name)}/log")
+            return Button(f"See the log of {name}", f"{object_path('resources', name)}/log")
         case ["resource", "create", _, "--group", group, *_]:
-            return Button("Add a resource…", f"{page_of('groups', group)}/add")
+            return Button("Add a resource…", f"{object_path('groups', group)}/add")
         case [noun, "set", name, option, *values] if noun in _KINDS and option.startswith("--"):
             return _setting(noun, name, option.removeprefix("--").replace("-", "_"), values)
         case [noun, verb, flag, name, *options] if noun in _KINDS and flag.startswith("--"):
             acts = {action.command: own for (kind, own), action in ACTIONS.items() if kind == _KINDS[noun]}
-            return _act(_KINDS[noun], name, acts.get(f"{verb} {flag}", ""), options)
+            return _button_for_verb(_KINDS[noun], name, acts.get(f"{verb} {flag}", ""), options)
         case [noun, verb, name, *options] if noun in _KINDS:
-            return _act(_KINDS[noun], name, verb, options)
+            return _button_for_verb(_KINDS[noun], name, verb, options)
     return next((button for start, button in _FIXED.items() if tuple(argv[: len(start)]) == start), None)
 
 
@@ -125,17 +125,17 @@ _FIXED: Final[Mapping[tuple[str, ...], Button]] = {
 """Buttons for the commands that concern no group, node or resource, by argv prefix."""
 
 
-def _act(kind: Kind, name: str, verb: str, options: Sequence[str]) -> Button | None:
+def _button_for_verb(kind: Kind, name: str, verb: str, options: Sequence[str]) -> Button | None:
     verb = "end-maintenance" if "--off" in options else "accept-loss" if "--accept-loss" in options else verb
     target = {"to": options[options.index("--to") + 1]} if "--to" in options[:-1] else {}
-    return act(kind, name, verb, **target) if (kind, verb) in ACTIONS else None
+    return action_button(kind, name, verb, **target) if (kind, verb) in ACTIONS else None
 
 
 def _setting(noun: str, name: str, setting: str, values: Sequence[str]) -> Button:
     """Return the button for a setting. The dialog prefills the value, unless it is a placeholder like NUMBER."""
     if noun == "resource" and setting.startswith(("health_check", "possible_owner", "depends_on", "set")):
-        return change(name)
-    query = f"?{urlencode({SETTING + setting: values[0]})}" if values and not values[0].isupper() else ""
+        return edit_button(name)
+    query = f"?{urlencode({SETTING_PREFIX + setting: values[0]})}" if values and not values[0].isupper() else ""
     return Button("Change the setting…", f"/settings/{noun}/{quote(name, safe='')}/{setting}{query}")
 
 
@@ -148,15 +148,19 @@ def placement_remedies(found: GroupExplanation, since: Mapping[str, str]) -> tup
     limited = list[str]()
     for candidate, reason in _reasons(found.nodes):
         node = candidate.node
-        page = (see("nodes", node),)
+        page = (view_button("nodes", node),)
         match reason.code:
             case "node_down":
                 at = f": down since {since[node]}" if since.get(node) else ": it is down"
                 remedies.append(Remedy(f"Repair {node}{at}.", page))
             case "node_paused" | "node_draining":
-                remedies.append(Remedy(f"Resume {node}, which gets no groups now.", (act("nodes", node, "resume"),)))
+                remedies.append(
+                    Remedy(f"Resume {node}, which gets no groups now.", (action_button("nodes", node, "resume"),))
+                )
             case "node_in_maintenance":
-                remedies.append(Remedy(f"End the maintenance of {node}.", (act("nodes", node, "end-maintenance"),)))
+                remedies.append(
+                    Remedy(f"End the maintenance of {node}.", (action_button("nodes", node, "end-maintenance"),))
+                )
             case "lacks_capacity":
                 remedies.append(Remedy(f"Make room on {node}: {reason.subject}, {reason.detail}.", page))
             case "replica_incomplete" | "replica_behind":
@@ -168,7 +172,7 @@ def placement_remedies(found: GroupExplanation, since: Mapping[str, str]) -> tup
             case _:
                 pass
     for resource in dict.fromkeys(limited):
-        link = change(full_name(found.group, resource)).link
+        link = edit_button(full_name(found.group, resource)).link
         remedies.insert(1, Remedy(f"Let {resource} run on more nodes.", (Button("Change its nodes…", link),)))
     return tuple(remedies[:MAX_REMEDIES])
 

@@ -15,13 +15,21 @@ from quorate.schema.objects import ResourceView
 from quorate.schema.properties import PropertyView
 from quorate.schema.resource_types import TypePropertyView, TypeView
 from quorate.schema.resources import NewResource, ResourceChange
-from quorate.web.pages.dialog import SETTING, Dialog, Field, Form, changed_settings, setting_field, typed_settings
-from quorate.web.pages.settings import label, read_value, shown_value
+from quorate.web.pages.dialog import (
+    SETTING_PREFIX,
+    Dialog,
+    Field,
+    Form,
+    changed_settings,
+    entered_settings,
+    setting_field,
+)
+from quorate.web.pages.settings import format_value, label, parse_value
 
 DEPENDS_ON_HINT = "such as [address] and [disk]; empty: nothing"
 OWNERS_HINT = "such as n1, n2; empty: all nodes"
 VALUES_HINT = "such as network@n2=eth1 network@n3=bond0; empty: all nodes have the same settings"
-NEEDED, PLACE, FURTHER = "Main settings", "Dependencies and nodes", "Further settings"
+MAIN_SECTION, PLACEMENT_SECTION, OTHER_SECTION = "Main settings", "Dependencies and nodes", "Further settings"
 
 
 def new_resource_dialog(here: str, group: str, types: tuple[str, ...], chosen: TypeView | None, form: Form) -> Dialog:
@@ -67,16 +75,16 @@ def change_resource_dialog(
     Of the settings that every resource has (`common`), the dialog shows only those of the health check.
     """
     checks = [one for one in common if one.name.startswith("health_check")]
-    texts = typed_settings("resource", checks, form)
+    texts = entered_settings("resource", checks, form)
     changed = changed_settings("resource", checks, texts)
     current = resource.properties
     given = {
-        one.name: read_value(one.kind, text)
+        one.name: parse_value(one.kind, text)
         for one in _known(chosen)
         if (text := _text(one, form, current)) != _text(one, {}, current)
     }
-    own_text = form.get("node_values", _node_text(current))
-    given |= _changed_node_values(chosen, own_text, current)
+    node_values = form.get("node_values", _node_text(current))
+    given |= _changed_node_values(chosen, node_values, current)
     needs = form.get("depends_on", resource.depends_on)
     owners = tuple(filter(None, (name.strip() for name in _owners(resource, form).split(","))))
     depends = ("--depends-on", needs) if needs != resource.depends_on else ()
@@ -103,24 +111,37 @@ def change_resource_dialog(
         section="groups",
         body=ResourceChange(
             properties=given,
-            common={one.name: read_value(one.kind, texts[one.name]) for one in checks if one.name in changed},
+            common={one.name: parse_value(one.kind, texts[one.name]) for one in checks if one.name in changed},
             depends_on=needs if depends else None,
             possible_owners=owners if changes_owners else None,
         ),
         fields=(
-            *(one for one in fields if one.section == NEEDED),
+            *(one for one in fields if one.section == MAIN_SECTION),
             *(setting_field("resource", one, texts[one.name]) for one in checks),
-            Field("depends_on", "Depends on", needs, hint=DEPENDS_ON_HINT, section=PLACE),
-            Field("possible_owners", "Nodes that can run it", ", ".join(owners), hint=OWNERS_HINT, section=PLACE),
-            Field("node_values", "Values for single nodes", own_text, hint=VALUES_HINT, is_long=True, section=PLACE),
-            *(one for one in fields if one.section != NEEDED),
+            Field("depends_on", "Depends on", needs, hint=DEPENDS_ON_HINT, section=PLACEMENT_SECTION),
+            Field(
+                "possible_owners",
+                "Nodes that can run it",
+                ", ".join(owners),
+                hint=OWNERS_HINT,
+                section=PLACEMENT_SECTION,
+            ),
+            Field(
+                "node_values",
+                "Values for single nodes",
+                node_values,
+                hint=VALUES_HINT,
+                is_long=True,
+                section=PLACEMENT_SECTION,
+            ),
+            *(one for one in fields if one.section != MAIN_SECTION),
         ),
         role="administrator",
     )
 
 
 def _node_text(current: Mapping[str, PropertyValue]) -> str:
-    return shlex.join(f"{key}={shown_value(value)}" for key, value in sorted(current.items()) if AT in key)
+    return shlex.join(f"{key}={format_value(value)}" for key, value in sorted(current.items()) if AT in key)
 
 
 def _changed_node_values(
@@ -132,10 +153,10 @@ def _changed_node_values(
     except ValueError:  # the user is still typing a quoted value
         words = text.split()
     typed = {key: value for key, _, value in (word.partition("=") for word in words)}
-    previous = {key: shown_value(value) for key, value in current.items() if AT in key}
+    previous = {key: format_value(value) for key, value in current.items() if AT in key}
     kinds = {one.name: one.kind for one in _known(chosen)}
     return {
-        key if AT in key else key + AT: read_value(kinds.get(property_of(key), ""), typed.get(key, ""))
+        key if AT in key else key + AT: parse_value(kinds.get(property_of(key), ""), typed.get(key, ""))
         for key in previous | typed
         if typed.get(key) != previous.get(key)
     }
@@ -152,27 +173,29 @@ def _known(chosen: TypeView | None) -> list[TypePropertyView]:
 
 
 def _text(one: TypePropertyView, form: Form, current: Mapping[str, PropertyValue]) -> str:
-    return form.get(SETTING + one.name, shown_value(current.get(one.name), one.unit))
+    return form.get(SETTING_PREFIX + one.name, format_value(current.get(one.name), one.unit))
 
 
 def _given(chosen: TypeView | None, form: Form, current: Mapping[str, PropertyValue]) -> dict[str, PropertyValue]:
     """Return the value of each setting. None stands for the default."""
-    return {one.name: read_value(one.kind, _text(one, form, current)) for one in _known(chosen)}
+    return {one.name: parse_value(one.kind, _text(one, form, current)) for one in _known(chosen)}
 
 
 def _options(given: Mapping[str, PropertyValue]) -> tuple[str, ...]:
-    return tuple(word for key, value in given.items() for word in ("--set", f"{key}={shown_value(value)}"))
+    return tuple(word for key, value in given.items() for word in ("--set", f"{key}={format_value(value)}"))
 
 
 def _fields(chosen: TypeView | None, form: Form, current: Mapping[str, PropertyValue]) -> tuple[Field, ...]:
     made = []
     for one in _known(chosen):
         choices = one.choices or (("yes", "no") if one.kind == "boolean" else ())
-        default = "needed" if one.required else f"default: {shown_value(one.default, one.unit) or 'none'}"
+        default = "needed" if one.required else f"default: {format_value(one.default, one.unit) or 'none'}"
         values = (("", "default"), *((value, value) for value in choices)) if choices else ()
         commas = "; commas separate the entries" if one.kind == "strings" else ""
         text, hint = _text(one, form, current), f"{one.words}{commas}; {default}"
         is_long = one.name.startswith("command") or one.kind == "strings"
-        section = NEEDED if one.required or current.get(one.name, one.default) != one.default else FURTHER
-        made.append(Field(SETTING + one.name, label(one.name), text, values, hint, is_long=is_long, section=section))
+        section = MAIN_SECTION if one.required or current.get(one.name, one.default) != one.default else OTHER_SECTION
+        made.append(
+            Field(SETTING_PREFIX + one.name, label(one.name), text, values, hint, is_long=is_long, section=section)
+        )
     return tuple(made)

@@ -10,8 +10,8 @@ from quorate.schema.dependencies import ImpactView
 from quorate.schema.explanations import ResourceExplanation
 from quorate.schema.history import PastChanges
 from quorate.schema.objects import ResourceView
-from quorate.web.pages.settings import label, shown_value
-from quorate.web.pages.trouble import ShownLog, Trouble, resource_trouble
+from quorate.web.pages.settings import format_value, label
+from quorate.web.pages.trouble import LogExcerpt, ProblemPanel, resource_panel
 
 
 class ResourcePage(LocalValue):
@@ -21,7 +21,7 @@ class ResourcePage(LocalValue):
     type: str
     sign: Badge
     explained: ResourceExplanation
-    trouble: Trouble | None
+    trouble: ProblemPanel | None
     settings: tuple[tuple[str, str], ...]
     impact: ImpactView
     history: tuple[ChangeLine, ...]
@@ -33,7 +33,7 @@ def resource_page(
     found: ResourceExplanation,
     impact: ImpactView,
     changes: PastChanges,
-    log: ShownLog | None,
+    log: LogExcerpt | None,
 ) -> ResourcePage:
     """Return the content of a resource's page."""
     sign = resource_badge(resource.state, resource.desired_state)
@@ -43,7 +43,7 @@ def resource_page(
         sign=("old", f"was {sign[1]}") if summary.is_old and resource.state != "suspended" else sign,
         explained=found,
         settings=_settings(resource),
-        trouble=resource_trouble(resource, found, log),
+        trouble=resource_panel(resource, found, log),
         impact=impact,
         history=change_lines(summary.clock, changes),
     )
@@ -51,5 +51,5 @@ def resource_page(
 
 def _settings(resource: ResourceView) -> tuple[tuple[str, str], ...]:
     """Return the settings that differ from their defaults."""
-    shown = [(label(one.name), shown_value(one.value) or "none") for one in resource.settings]
+    shown = [(label(one.name), format_value(one.value) or "none") for one in resource.settings]
     return (*shown, *((label(name), "secret, is set") for name in resource.secrets))

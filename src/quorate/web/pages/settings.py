@@ -17,8 +17,8 @@ from quorate.model.shown_text import capitalized, readable
 from quorate.output.property_value import split_list, value_text
 from quorate.schema.properties import PropertyView
 
-TRUE: Final = frozenset(("yes", "true", "on", "1"))
-FALSE: Final = frozenset(("no", "false", "off", "0"))
+TRUE_STRINGS: Final = frozenset(("yes", "true", "on", "1"))
+FALSE_STRINGS: Final = frozenset(("no", "false", "off", "0"))
 GENERAL: Final = "General"
 HEALTH: Final = "Health checks"
 _SECTIONS: Final = {
@@ -78,7 +78,7 @@ class ValueChanges(LocalValue):
     """Each setting's label, with its value before and after the change."""
 
 
-def read_value(kind: str, text: str) -> PropertyValue:
+def parse_value(kind: str, text: str) -> PropertyValue:
     """Parse user input as a property value. Empty input means the default.
 
     Text that cannot be parsed is returned unchanged, so that the cluster parses an amount such as `5 s` or reports the
@@ -88,8 +88,8 @@ def read_value(kind: str, text: str) -> PropertyValue:
         return None
     if kind == "strings":
         return [entry.strip() for entry in split_list(text) if entry.strip()]
-    if kind == "boolean" and text.casefold() in TRUE | FALSE:
-        return text.casefold() in TRUE
+    if kind == "boolean" and text.casefold() in TRUE_STRINGS | FALSE_STRINGS:
+        return text.casefold() in TRUE_STRINGS
     if kind in {"integer", "number"}:
         try:
             return int(text) if kind == "integer" else float(text)
@@ -98,7 +98,7 @@ def read_value(kind: str, text: str) -> PropertyValue:
     return text
 
 
-def shown_value(value: PropertyValue, unit: str = "") -> str:
+def format_value(value: PropertyValue, unit: str = "") -> str:
     """Format a value as users type it."""
     if unit and isinstance(value, int | float):
         return format_amount(value, unit)
@@ -113,7 +113,7 @@ def definition_of(kind: str, name: str) -> PropertyDefinition | None:
 def format_setting(kind: str, name: str, value: PropertyValue) -> str:
     """Format a setting's value as users type it, such as `1 h` or `never`."""
     definition = definition_of(kind, name)
-    return shown_value(value if definition is None else with_unit(definition, value))
+    return format_value(value if definition is None else with_unit(definition, value))
 
 
 def command_to_set(kind: str, name: str, texts: Mapping[str, str]) -> str:
