@@ -33,7 +33,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.wire.holdings import ProcessHandle
 from quorate.wire.host_channel import (
     EXIT_DEADLOCK,
-    EXIT_LEASE_OVER,
+    EXIT_LEASE_EXPIRED,
     EXIT_USAGE,
     Close,
     Control,
@@ -240,7 +240,7 @@ def test_host_exits_with_all_programs_if_a_resource_does_not_stop_after_the_leas
                 service.send(Control(1, "r", "block"))
                 service.until(lambda report: isinstance(report, LogRecord) and "blocks" in report.text)
             page.write(1, 0.0, stop_timeout_s=0.1)
-            assert host.wait() == EXIT_LEASE_OVER
+            assert host.wait() == EXIT_LEASE_EXPIRED
             for pid in pids:
                 wait_until_ended(pid)
 

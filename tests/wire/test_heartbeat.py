@@ -14,7 +14,7 @@ from quorate.core.authority.timings import DEFAULT
 from quorate.core.network.sessions import Envelope
 from quorate.model.quorum.member_log import MemberLog
 from quorate.node.sentinel.loop import Send, SentinelLoop
-from quorate.wire.heartbeat import FRAME_LIMIT_BYTES, VERSION, BadDatagram, Frame, _mac, seal, unseal
+from quorate.wire.heartbeat import FRAME_LIMIT_BYTES, VERSION, BadDatagram, Frame, _mac, decode_frame, encode_frame
 
 KEY = b"k" * 32
 BEAT = Heartbeat(sender=Peer(1, "1.a"), epoch=2, sent_at=3.5, serial=7, up=True, heard=(2, 3), mutual=(2,), ended="1.0")
@@ -25,7 +25,7 @@ ACK = Acknowledgement(Peer(2, "2.a"), Peer(1, "1.a"), 2, 3.5)
 @pytest.mark.parametrize("message", [BEAT, ACK])
 def test_heartbeat_and_acknowledgement_are_read_as_they_were_sent(message: Heartbeat | Acknowledgement) -> None:
     frame = Frame(message, Envelope(11, 12, 13))
-    assert unseal(seal(frame, KEY), KEY) == frame
+    assert decode_frame(encode_frame(frame, KEY), KEY) == frame
 
 
 def test_heartbeat_in_a_cluster_of_64_nodes_fits_one_ethernet_frame() -> None:
@@ -42,26 +42,26 @@ def test_heartbeat_in_a_cluster_of_64_nodes_fits_one_ethernet_frame() -> None:
         log=MemberLog("f" * 16, 10**12),
     )
     envelope = Envelope(2**56, 2**56, 10**9, 123456.789012345, 10**6)
-    assert len(seal(Frame(beat, envelope, seen_log=MemberLog("f" * 16, 10**12)), KEY)) <= FRAME_LIMIT_BYTES
+    assert len(encode_frame(Frame(beat, envelope, seen_log=MemberLog("f" * 16, 10**12)), KEY)) <= FRAME_LIMIT_BYTES
 
 
 @given(position=st.integers(min_value=0), change=st.integers(min_value=1, max_value=255))
 def test_datagram_with_a_changed_byte_is_refused(position: int, change: int) -> None:
-    data = bytearray(seal(Frame(BEAT, Envelope(1, 2, 3)), KEY))
+    data = bytearray(encode_frame(Frame(BEAT, Envelope(1, 2, 3)), KEY))
     data[position % len(data)] ^= change
     with pytest.raises(BadDatagram):
-        unseal(bytes(data), KEY)
+        decode_frame(bytes(data), KEY)
 
 
 def test_datagram_with_another_key_is_refused() -> None:
     with pytest.raises(BadDatagram):
-        unseal(seal(Frame(BEAT, Envelope(1, 2, 3)), KEY), b"x" * 32)
+        decode_frame(encode_frame(Frame(BEAT, Envelope(1, 2, 3)), KEY), b"x" * 32)
 
 
 @given(data=st.binary(max_size=200))
 def test_datagram_with_random_content_is_refused(data: bytes) -> None:
     with pytest.raises(BadDatagram):
-        unseal(data, KEY)
+        decode_frame(data, KEY)
 
 
 @given(
@@ -81,11 +81,11 @@ def test_datagram_with_the_right_key_and_a_wrong_body_is_refused(body: object) -
     value=st.sampled_from((None, 0, 7, -1, "x", True, [], [1.5], {}, 1e999, math.nan, 10**400)),
 )
 def test_datagram_with_one_wrong_value_is_refused_or_does_no_harm(position: int, value: object) -> None:
-    body = json.loads(seal(Frame(BEAT, ENVELOPE), KEY)[18:])
+    body = json.loads(encode_frame(Frame(BEAT, ENVELOPE), KEY)[18:])
     body[position % len(body)] = value
     data = json.dumps(body).encode()
     try:
-        frame = unseal(VERSION + _mac(data, KEY) + data, KEY)
+        frame = decode_frame(VERSION + _mac(data, KEY) + data, KEY)
     except BadDatagram:
         return
     loop = SentinelLoop(2, DEFAULT, session=2, boot_id="b", ended="", now=100.0)
@@ -93,12 +93,12 @@ def test_datagram_with_one_wrong_value_is_refused_or_does_no_harm(position: int,
     loop.receive("a", frame, 100.0)
     for output in loop.take_outputs():
         if isinstance(output, Send):
-            unseal(seal(output.frame, KEY), KEY)
+            decode_frame(encode_frame(output.frame, KEY), KEY)
 
 
 def refused(data: bytes) -> None:
     with pytest.raises(BadDatagram):
-        unseal(VERSION + _mac(data, KEY) + data, KEY)
+        decode_frame(VERSION + _mac(data, KEY) + data, KEY)
 
 
 @pytest.mark.parametrize(
@@ -110,6 +110,6 @@ def test_datagram_that_once_stopped_the_parser_is_refused(data: bytes) -> None:
 
 def test_large_datagram_has_the_requested_size_and_the_same_content() -> None:
     frame = Frame(BEAT, ENVELOPE, large=True)
-    data = seal(frame, KEY, 8972)
+    data = encode_frame(frame, KEY, 8972)
     assert len(data) == 8972
-    assert unseal(data, KEY) == frame
+    assert decode_frame(data, KEY) == frame

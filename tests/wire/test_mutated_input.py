@@ -87,7 +87,7 @@ def sealed(body: bytes) -> bytes:
 
 def body_of(message: Heartbeat | Acknowledgement) -> bytes:
     frame = heartbeat.Frame(message, SESSION, seen_log=MemberLog("a", 4))
-    return heartbeat.seal(frame, KEY)[len(heartbeat.VERSION) + heartbeat.MAC_BYTES :]
+    return heartbeat.encode_frame(frame, KEY)[len(heartbeat.VERSION) + heartbeat.MAC_BYTES :]
 
 
 def token(body: bytes) -> str:
@@ -178,9 +178,11 @@ JOINING: Final = EnrolmentRequest(
 REQUEST: Final = pki.create_csr(pki.generate_key(), "n4")
 STATE: Final = host_channel.State("r", 1, host_channel.ReportedState.ONLINE, "it runs", 1.5)
 PARSERS: Final = file_and_request_parsers.PARSERS | {
-    "heartbeat": Parser(lambda data: heartbeat.unseal(data, KEY), (sealed(body_of(BEAT)),), (heartbeat.BadDatagram,)),
+    "heartbeat": Parser(
+        lambda data: heartbeat.decode_frame(data, KEY), (sealed(body_of(BEAT)),), (heartbeat.BadDatagram,)
+    ),
     "heartbeat with the key": Parser(
-        lambda data: heartbeat.unseal(sealed(data), KEY),
+        lambda data: heartbeat.decode_frame(sealed(data), KEY),
         (body_of(BEAT), body_of(Acknowledgement(SENDER, Peer(1, "1.a"), 3, 1.5))),
         (heartbeat.BadDatagram,),
     ),

@@ -9,7 +9,7 @@ from quorate.model.problems import error
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.wire.host_channel import FailureKind
-from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, json_response, refusal
+from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, error_response, json_response
 
 FORWARDED_PREFIXES: Final = ("/v1/keys", "/v1/locks", "/v1/node-attributes/", "/v1/pacemaker-status")
 """The path prefixes that the daemon handles."""
@@ -52,7 +52,7 @@ class ProgramApi:
             case _, path if path.startswith(FORWARDED_PREFIXES):
                 return await self._forward(instance, request)
             case method, path:
-                return refusal(404, error("program_path_unknown", method=method, path=path))
+                return error_response(404, error("program_path_unknown", method=method, path=path))
         return DONE
 
     def _state(self) -> dict[str, object]:

@@ -271,7 +271,7 @@ class Runner:
         """Terminate the resources that the sentinel killed during a suspension, before they appear to have failed."""
         if self._lease is not None and (total_s := paused_s()) != self._paused_s:
             self._paused_s = total_s
-            self._on_lease_expired(frozenset(self._instances) - self._lease.kept())
+            self._on_lease_expired(frozenset(self._instances) - self._lease.kept_resources())
 
     def release_locks(self, instance: Instance) -> None:
         """Release the locks that the programs of a resource have taken."""

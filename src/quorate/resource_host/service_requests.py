@@ -14,7 +14,7 @@ from typing import Final
 from quorate.model.problems import error
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.wire.host_channel import RequestAnswer, RequestToCluster
-from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, refusal
+from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, error_response
 
 RESPONSE_TIMEOUT_S: Final = 10.0
 """The response timeout. The daemon restarts in about two seconds."""
@@ -36,7 +36,7 @@ class DaemonRequests:
     async def request(self, instance: Instance, request: ProgramRequest) -> ProgramAnswer:
         """Send a request to the daemon and return its response, or a 503 error if it does not respond in time."""
         if instance.is_search:  # the resource does not run here, so the daemon would never respond
-            return refusal(503, error("program_service_silent"))
+            return error_response(503, error("program_service_silent"))
         reports, request_id = instance.reports, uuid.uuid4().hex
         takes_lock = request.path.startswith(LOCKS)
         reports.uses_locks |= takes_lock
@@ -51,7 +51,7 @@ class DaemonRequests:
                             reports.record_lock(request.method, request.path.removeprefix(LOCKS).removeprefix("/"))
                         return response
                     await asyncio.sleep(RETRY_DELAY_S)
-        return refusal(503, error("program_service_silent"))
+        return error_response(503, error("program_service_silent"))
 
     async def _request_once(self, message: RequestToCluster) -> ProgramAnswer | None:
         response: asyncio.Future[ProgramAnswer | None] = asyncio.get_running_loop().create_future()

@@ -30,7 +30,7 @@ from typing import Final
 
 from quorate.resource_host.lifecycle.calls import CallTable, RunningCall
 from quorate.runtime.clock import boot_time_s, running_time_s
-from quorate.wire.host_channel import EXIT_DEADLOCK, EXIT_LEASE_OVER
+from quorate.wire.host_channel import EXIT_DEADLOCK, EXIT_LEASE_EXPIRED
 from quorate.wire.lease_page import LeaseReader
 
 MAX_SLEEP_S: Final = 0.05
@@ -153,7 +153,7 @@ class WatchdogThread:
         self._expired = expired
         if now_s > self._expired_since_s + lease.end_limit_s:
             _exit(
-                EXIT_LEASE_OVER,
+                EXIT_LEASE_EXPIRED,
                 lambda: _print_error(
                     f"the lease has expired, but these resources are not stopped yet: {', '.join(sorted(expired))}"
                 ),

@@ -17,7 +17,7 @@ from quorate.adapters.http_connection import TimedProtocol
 from quorate.runtime.overriding import override
 from quorate.web.app import Console
 from quorate.web.service import DaemonClient
-from quorate.wire.console_connection import browser_of
+from quorate.wire.console_connection import parse_browser_address
 
 MAX_REQUESTS: Final = 1000
 """Maximum concurrent requests. The daemon limits connections, but a request can outlive its connection."""
@@ -33,7 +33,7 @@ class BrowserProtocol(TimedProtocol):
         """Read the browser's address from the name of the peer socket."""
         assert isinstance(transport, asyncio.Transport)
         super().connection_made(transport)
-        self.client = browser_of(transport.get_extra_info("peername") or "")
+        self.client = parse_browser_address(transport.get_extra_info("peername") or "")
         self.scheme = "https"
 
 

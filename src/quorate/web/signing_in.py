@@ -14,7 +14,7 @@ from quorate.schema.users import SignInRequest
 from quorate.web.protection import csrf_token, read_form, same_origin
 from quorate.web.screen import Renderer
 from quorate.web.service import DaemonClient, RequestFailed
-from quorate.wire.console_connection import cookie_of, session_text
+from quorate.wire.console_connection import bind_session, cookie_of
 
 COOKIE: Final = "__Host-quorate"
 
@@ -110,7 +110,7 @@ class SignInPages:
 def session_of(request: Request) -> str:
     """Return the browser's session token, or "" if it sent no cookie."""
     cookie = request.cookies.get(COOKIE, "")
-    return session_text(cookie, _address_of(request)) if cookie else ""
+    return bind_session(cookie, _address_of(request)) if cookie else ""
 
 
 def _address_of(request: Request) -> str:

@@ -50,7 +50,7 @@ class FileContent(MutableState):
             path = path.rpartition(".")[0]
         return self.lines.get(path, 0)
 
-    def place(self, path: str) -> str:
+    def location(self, path: str) -> str:
         """Format the line and path of a value for an error message."""
         line = self.line(path)
         return f"line {line}: {path}" if line else path

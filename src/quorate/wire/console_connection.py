@@ -15,7 +15,7 @@ def connection_name(address: str, port: int, number: int) -> str:
     return f"{_START}{address}/{port}/{number}"
 
 
-def session_text(cookie: str, address: str) -> str:
+def bind_session(cookie: str, address: str) -> str:
     """Return the key by which the daemon identifies a browser session: the cookie and the client address.
 
     Browsers send a cookie to every port of a host, so another program on a node could obtain it. Binding it to the
@@ -29,7 +29,7 @@ def cookie_of(session: str) -> str:
     return session.partition("@")[0]
 
 
-def browser_of(name: str | bytes) -> tuple[str, int] | None:
+def parse_browser_address(name: str | bytes) -> tuple[str, int] | None:
     """Parse a socket name into the browser's address and port. Return None if it is not from the daemon."""
     text = name.decode("ascii", "replace") if isinstance(name, bytes) else name
     if not text.startswith(_START):

@@ -30,7 +30,7 @@ It fits in one Ethernet frame, so heartbeats are never fragmented. With 64 nodes
 
 HEAD_VALUES: Final = 6
 """Number of leading values in a datagram that differ between networks."""
-KEPT_MESSAGES: Final = 128
+CACHE_SIZE: Final = 128
 """Size of the encode and decode caches. The same message is sent and received on every network."""
 
 INTEGER_BOUND: Final = 1 << 63
@@ -66,7 +66,7 @@ class BadDatagram(Exception):
     """Raised if a datagram is not a valid frame of this cluster and must be dropped."""
 
 
-def seal(frame: Frame, key: bytes, size: int = 0) -> bytes:
+def encode_frame(frame: Frame, key: bytes, size: int = 0) -> bytes:
     """Encode a frame as an authenticated datagram. A large one is padded with spaces to `size` bytes."""
     envelope = frame.envelope
     head = (
@@ -74,14 +74,14 @@ def seal(frame: Frame, key: bytes, size: int = 0) -> bytes:
         f"{envelope.echo_held_us},{_flags(frame)},"
     )
     bits = int(frame.acknowledges) | int(frame.can_wait) << 1 | int(frame.rests) << 3
-    data = head.encode() + _written(frame.message, frame.seen_log, bits)
+    data = head.encode() + _encode_tail(frame.message, frame.seen_log, bits)
     if frame.large:
         data = data.ljust(size - len(VERSION) - MAC_BYTES)
     return VERSION + _mac(data, key) + data
 
 
-@lru_cache(maxsize=KEPT_MESSAGES)
-def _written(message: Message, seen_log: MemberLog | None, bits: int) -> bytes:
+@lru_cache(maxsize=CACHE_SIZE)
+def _encode_tail(message: Message, seen_log: MemberLog | None, bits: int) -> bytes:
     """Encode the tail of a datagram, which is the same on every network."""
     body: list[object] = [seen_log, message.sender.node, message.sender.incarnation, message.epoch, message.sent_at]
     match message:
@@ -117,7 +117,7 @@ def _mac(data: bytes, key: bytes) -> bytes:
     return blake2s(data, key=key, digest_size=MAC_BYTES, person=b"quorateH").digest()
 
 
-def unseal(datagram: bytes, key: bytes) -> Frame:
+def decode_frame(datagram: bytes, key: bytes) -> Frame:
     """Verify and decode a datagram. Raises BadDatagram if it is not authentic, or is malformed.
 
     Authentic datagrams are validated too, because machines that left the cluster may still have the key.
@@ -138,7 +138,7 @@ def _frame(data: bytes) -> Frame:
     *head, end = data.split(b",", HEAD_VALUES)
     session, to_session, counter = int(head[0].removeprefix(b"[")), int(head[1]), int(head[2])
     echo_sent_at, echo_held_us, path = float(head[3]), int(head[4]), int(head[5])
-    _check_whole(session, to_session, counter, echo_held_us, path)
+    _check_integers(session, to_session, counter, echo_held_us, path)
     if not session:
         raise ValueError("a sentinel without a session")
     envelope = Envelope(
@@ -150,7 +150,7 @@ def _frame(data: bytes) -> Frame:
         echo_here=bool(path & 1),
         reply=path >> 4,
     )
-    message, seen_log, bits = _read(end)
+    message, seen_log, bits = _decode_tail(end)
     return Frame(
         message,
         envelope,
@@ -164,20 +164,20 @@ def _frame(data: bytes) -> Frame:
     )
 
 
-@lru_cache(maxsize=KEPT_MESSAGES)
-def _read(end: bytes) -> tuple[Message, MemberLog | None, int]:
-    """Decode the output of `_written`: the message, the log position that the sender has seen, and the bits."""
+@lru_cache(maxsize=CACHE_SIZE)
+def _decode_tail(end: bytes) -> tuple[Message, MemberLog | None, int]:
+    """Decode the output of `_encode_tail`: the message, the log position that the sender has seen, and the bits."""
     seen_log, node, incarnation, epoch, sent_at, kind, *rest = json.loads("[" + end.decode())
-    _check_whole(node, epoch)
+    _check_integers(node, epoch)
     sender = Peer(node, _text(incarnation))
     if kind == "a":
         to_node, to_incarnation = rest
-        _check_whole(to_node)
+        _check_integers(to_node)
         return Acknowledgement(sender, Peer(to_node, _text(to_incarnation)), epoch, _time(sent_at)), _log(seen_log), 0
     if kind != "h":
         raise ValueError(f"unknown kind {kind!r}")
     serial, flags, heard, mutual, ended, released, age, boot, log = rest
-    _check_whole(serial, flags, released, age)
+    _check_integers(serial, flags, released, age)
     heartbeat = Heartbeat(
         sender=sender,
         epoch=epoch,
@@ -199,7 +199,7 @@ def _read(end: bytes) -> tuple[Message, MemberLog | None, int]:
     return heartbeat, _log(seen_log), flags >> 4
 
 
-def _check_whole(*values: object) -> None:
+def _check_integers(*values: object) -> None:
     for value in values:
         if type(value) is not int or not 0 <= value < INTEGER_BOUND:  # `True` is an int, too
             raise TypeError("a whole number is expected")
@@ -229,5 +229,5 @@ def _log(value: object) -> MemberLog | None:
     if not isinstance(value, list):
         raise TypeError("the state of a log is expected")
     member, index = value
-    _check_whole(index)
+    _check_integers(index)
     return MemberLog(_text(member), index)

@@ -40,7 +40,7 @@ EXIT_DEADLOCK: Final = 75
 
 The file `<socket>.offender` names the resource of that call (behaviours 04 §1.1)."""
 
-EXIT_LEASE_OVER: Final = 76
+EXIT_LEASE_EXPIRED: Final = 76
 """Exit status of a resource host after a resource did not stop in time when the lease expired.
 
 The kernel kills the remaining programs together with the host."""

@@ -127,7 +127,7 @@ class LeaseWriter:
         """Publish the lease's expiry time. A time in the past revokes the lease immediately."""
         self._write(Lease(incarnation_hash, lease_until_s, freezing_s, stop_timeout_s, self._lease.suspended_s))
 
-    def note_suspension(self, frozen_s: float, kept: Iterable[str]) -> None:
+    def record_suspension(self, frozen_s: float, kept: Iterable[str]) -> None:
         """Publish how long the resource hosts were frozen, and which resources resume. Raises OSError."""
         self._kept.write_text(" ".join(kept))
         self._write(replace(self._lease, suspended_s=self._lease.suspended_s + frozen_s))
@@ -164,7 +164,7 @@ class LeaseReader:
         """Return the newest valid lease in the page, or NO_LEASE if none was ever written."""
         return _newest(self._page)[1]
 
-    def kept(self) -> frozenset[str]:
+    def kept_resources(self) -> frozenset[str]:
         """Return the ids of the resources that were only frozen in the last suspension. All others were killed."""
         try:
             return frozenset(self._kept.read_text().split())

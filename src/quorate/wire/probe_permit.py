@@ -15,25 +15,25 @@ from _operator import _compare_digest as same_in_constant_time
 from collections.abc import Iterable
 from typing import Final
 
-MARK: Final = b"QP"
+MAGIC: Final = b"QP"
 KEY_BYTES: Final = 32
 RANDOM_BYTES: Final = 16
 MAC_BYTES: Final = 16
-PERMIT_BYTES: Final = len(MARK) + RANDOM_BYTES + MAC_BYTES
+PERMIT_BYTES: Final = len(MAGIC) + RANDOM_BYTES + MAC_BYTES
 REPLY_BYTES: Final = 21
 """Number of bytes after the permit that are echoed."""
 
 
 def create_permit(random: bytes, key: bytes) -> bytes:
     """Create a permit from RANDOM_BYTES unpredictable bytes and a heartbeat key."""
-    return MARK + random + _mac(random, key)
+    return MAGIC + random + _mac(random, key)
 
 
 def reply_to(datagram: bytes, keys: Iterable[bytes]) -> bytes:
     """Return the reply to a datagram, or b"" if it has no valid permit."""
-    if datagram[: len(MARK)] != MARK or len(datagram) < PERMIT_BYTES + REPLY_BYTES:
+    if datagram[: len(MAGIC)] != MAGIC or len(datagram) < PERMIT_BYTES + REPLY_BYTES:
         return b""
-    random, mac = datagram[len(MARK) : len(MARK) + RANDOM_BYTES], datagram[len(MARK) + RANDOM_BYTES : PERMIT_BYTES]
+    random, mac = datagram[len(MAGIC) : len(MAGIC) + RANDOM_BYTES], datagram[len(MAGIC) + RANDOM_BYTES : PERMIT_BYTES]
     if not any(same_in_constant_time(mac, _mac(random, key)) for key in keys):
         return b""
     return datagram[PERMIT_BYTES : PERMIT_BYTES + REPLY_BYTES]

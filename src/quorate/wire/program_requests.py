@@ -57,6 +57,6 @@ def json_response(value: object) -> ProgramAnswer:
     return ProgramAnswer(body=encode(value) + b"\n", is_json=True)
 
 
-def refusal(status: int, *problems: Problem) -> ProgramAnswer:
+def error_response(status: int, *problems: Problem) -> ProgramAnswer:
     """Return an error response with these problems, in the format of the REST API."""
     return ProgramAnswer(status=status, body=encode({"problems": problems}) + b"\n", is_json=True)

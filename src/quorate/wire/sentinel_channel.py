@@ -18,7 +18,7 @@ from quorate.core.authority.timings import LeaseTimes, Timings
 from quorate.core.network.paths import PathState
 from quorate.model.quorum.member_log import MemberLog
 
-KEPT_PEERS = 128
+PEER_CACHE_SIZE = 128
 """Size of the cache of serialized per-peer report entries. That of an idle peer rarely changes."""
 LINE_LIMIT_BYTES: Final = 1 << 20
 
@@ -233,7 +233,7 @@ def _fields(part: _Frozen) -> dict[str, object]:
     return fields
 
 
-@lru_cache(maxsize=KEPT_PEERS)
+@lru_cache(maxsize=PEER_CACHE_SIZE)
 def _text_of_heard(one: Heard) -> str:
     return json.dumps(one)
 
@@ -253,7 +253,7 @@ def _order(raw: dict[str, Any]) -> Order:
     return Order(**{**raw, **lists, "unsettled": _unsettled(raw["unsettled"]), "lease_times": times})
 
 
-@lru_cache(maxsize=KEPT_PEERS)
+@lru_cache(maxsize=PEER_CACHE_SIZE)
 def _heard(text: str) -> Heard:
     one = Heard(*json.loads(text))
     return one._replace(
@@ -355,7 +355,7 @@ def decode(line: bytes) -> ToSentinel | ToDaemon:
         raise BadLine(str(problem)) from problem
 
 
-class Lines:
+class LineDecoder:
     """Incrementally parses a byte stream into messages."""
 
     def __init__(self) -> None:

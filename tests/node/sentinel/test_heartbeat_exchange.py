@@ -11,7 +11,7 @@ import pytest
 from quorate.core.authority.messages import Acknowledgement, Order, Peer, Renewal, Report
 from quorate.core.authority.timings import PROFILES, Timings
 from quorate.node.sentinel.loop import Send, SentinelLoop
-from quorate.wire.heartbeat import Frame, seal, unseal
+from quorate.wire.heartbeat import Frame, decode_frame, encode_frame
 
 KEY = b"k" * 32
 PEERS = {node: Peer(node, f"{node}.a") for node in (1, 2, 3)}
@@ -76,8 +76,8 @@ class Exchange:
                         self.sent.append((self.now, node, output.frame))
                         frame = self.carries(output.frame, output.node, self.now)
                         if frame is not None and not self.loses(node, output):
-                            data = seal(frame, KEY, 1400)
-                            arrivals.append((self.now + DELAY_S, output.node, output.network, unseal(data, KEY)))
+                            data = encode_frame(frame, KEY, 1400)
+                            arrivals.append((self.now + DELAY_S, output.node, output.network, decode_frame(data, KEY)))
             following = min([at for at, *_ in arrivals] + [loop.deadline() for loop in self.loops.values()])
             if following > end:
                 self.now = end

@@ -13,7 +13,7 @@ from real_nodes.real_processes import close_sockets, turn_until
 from quorate.core.authority.messages import Acknowledgement, Heartbeat, Peer
 from quorate.core.network.sessions import Envelope
 from quorate.node.sentinel.heartbeat_sockets import DATAGRAMS_PER_STEP, LOOPBACK_MTU, HeartbeatSockets
-from quorate.wire.heartbeat import FRAME_LIMIT_BYTES, Frame, seal, unseal
+from quorate.wire.heartbeat import FRAME_LIMIT_BYTES, Frame, decode_frame, encode_frame
 from quorate.wire.probe_permit import RANDOM_BYTES, REPLY_BYTES, create_permit
 
 KEY = b"k" * 32
@@ -73,7 +73,9 @@ def test_each_question_gets_one_answer_at_the_address_that_sent_it(selector: sel
         copy.settimeout(60.0)
 
         def asks(session: int) -> None:
-            copy.sendto(seal(Frame(beat(2, 1).message, Envelope(session, 0, 1)), KEY), (ADDRESSES[1]["a"], port))
+            copy.sendto(
+                encode_frame(Frame(beat(2, 1).message, Envelope(session, 0, 1)), KEY), (ADDRESSES[1]["a"], port)
+            )
             before = len(one.received)
             turn_until(selector, lambda: len(one.received) > before)
 
@@ -86,7 +88,7 @@ def test_each_question_gets_one_answer_at_the_address_that_sent_it(selector: sel
         asks(77)
         one.sockets.send(2, "a", answer(77, 1, 3))
         one.sockets.send(2, "a", answer(77, 1, 4))  # no question is open
-        assert unseal(copy.recv(FRAME_LIMIT_BYTES), KEY) == answer(77, 1, 3)
+        assert decode_frame(copy.recv(FRAME_LIMIT_BYTES), KEY) == answer(77, 1, 3)
         copy.setblocking(False)
         with pytest.raises(BlockingIOError):
             copy.recv(FRAME_LIMIT_BYTES)
@@ -132,8 +134,8 @@ def test_heartbeats_with_the_key_of_another_cluster_are_dropped(selector: select
         stranger.sockets.send(2, "a", beat(1, serial))
         two.sockets.send(1, "a", beat(2, serial))
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as machine:
-        machine.sendto(seal(beat(1, 10), KEY), (ADDRESSES[2]["a"], port))
-        machine.sendto(seal(beat(2, 10), foreign), (ADDRESSES[1]["a"], port))
+        machine.sendto(encode_frame(beat(1, 10), KEY), (ADDRESSES[2]["a"], port))
+        machine.sendto(encode_frame(beat(2, 10), foreign), (ADDRESSES[1]["a"], port))
     turn_until(selector, lambda: bool(two.received and stranger.received))
     assert two.received == [("a", beat(1, 10))]
     assert stranger.received == [("a", beat(2, 10))]

@@ -20,7 +20,7 @@ from quorate.wire.sentinel_channel import (
     CopyState,
     EndProcess,
     HeartbeatKeys,
-    Lines,
+    LineDecoder,
     MemberProgress,
     Pace,
     Paths,
@@ -162,7 +162,7 @@ def test_messages_arrive_whole_and_in_order_however_the_bytes_are_cut(
     messages: list[ToSentinel | ToDaemon], size: int
 ) -> None:
     data = b"".join(map(encode, messages))
-    lines = Lines()
+    lines = LineDecoder()
     arrived = [message for at in range(0, len(data), size) for message in lines.feed(data[at : at + size])]
     assert arrived == messages
 
@@ -199,7 +199,7 @@ def test_random_bytes_cause_no_other_error_than_an_invalid_line(data: bytes) -> 
 
 
 def test_line_without_an_end_is_refused_when_it_is_longer_than_the_limit() -> None:
-    lines = Lines()
+    lines = LineDecoder()
     lines.feed(b"x" * LINE_LIMIT_BYTES)
     with pytest.raises(BadLine, match="too long"):
         lines.feed(b"x")

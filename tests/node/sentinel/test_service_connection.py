@@ -16,7 +16,7 @@ from real_nodes.real_processes import close_sockets, turn_until
 from quorate.core.authority.messages import Order
 from quorate.node.sentinel.service_connection import DaemonConnection
 from quorate.wire.sentinel_channel import (
-    Lines,
+    LineDecoder,
     Processes,
     Progress,
     RunProcess,
@@ -37,7 +37,7 @@ class Caller:
         self.socket.setblocking(False)
         self.ended = False
         self.heard: list[ToSentinel | ToDaemon] = []
-        self._lines = Lines()
+        self._lines = LineDecoder()
 
     def listen(self) -> bool:
         """Read what has arrived. Return True if any message has ever arrived."""

@@ -188,4 +188,4 @@ def _use_once(planned: Transaction[ChangeResult]) -> Command:
 def _with_lines(content: FileContent, problems: Iterable[Problem]) -> tuple[Problem, ...]:
     """Return the problems with their line numbers, in file order."""
     ordered = sorted(problems, key=lambda one: content.line(one.where))
-    return tuple(replace(one, where=content.place(one.where)) for one in ordered)
+    return tuple(replace(one, where=content.location(one.where)) for one in ordered)

@@ -15,7 +15,7 @@ from quorate.model.records import Position, WatchEvent
 from quorate.model.resources.properties import PropertyValue
 from quorate.node.service.pacemaker_status import pacemaker_status
 from quorate.resource_host.lifecycle.program_reports import ProgramReports
-from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, json_response, refusal
+from quorate.wire.program_requests import DONE, ProgramAnswer, ProgramRequest, error_response, json_response
 
 NODE: Final = "node1"
 KEYS_PATH: Final = "/v1/keys"
@@ -62,7 +62,7 @@ class TrialCluster:
             case method, path if path.startswith(STORED_PREFIXES):
                 return self._handle_stored(method, request)
             case method, path:
-                return refusal(404, error("program_path_unknown", method=method, path=path))
+                return error_response(404, error("program_path_unknown", method=method, path=path))
         return DONE
 
     def _handle_stored(self, method: str, request: ProgramRequest) -> ProgramAnswer:
@@ -71,14 +71,16 @@ class TrialCluster:
         name, current = request.path.rpartition("/")[2], self._stored.get(place)
         version = current.version if current is not None else "0"
         if request.condition not in ("", version):
-            return refusal(412, error("group_key_changed", key=name, version=version, expected=request.condition))
+            return error_response(
+                412, error("group_key_changed", key=name, version=version, expected=request.condition)
+            )
         if method == "PUT":
             self._stored[place] = ProgramAnswer(body=request.body, version=str(int(version) + 1))
             return ProgramAnswer(status=204, version=self._stored[place].version)
         if method == "DELETE":
             self._stored.pop(place, None)
             return DONE
-        return current or refusal(404, error("group_key_unknown", key=name))
+        return current or error_response(404, error("group_key_unknown", key=name))
 
 
 def _one_node() -> ClusterView:

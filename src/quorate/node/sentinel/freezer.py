@@ -248,7 +248,7 @@ class Freezer:
             for unit in self._forbidden.intersection(kept):
                 allow_start(unit.unit, unit.control_group)
             frozen_s = boot_time_s() - self._frozen_at
-            self._page.note_suspension(frozen_s, (own for group in self._kept.values() for own in group))
+            self._page.record_suspension(frozen_s, (own for group in self._kept.values() for own in group))
             control_groups.freeze(self._group, frozen=False)
             for unit in self._frozen_units:
                 control_groups.freeze(_directory_of(unit), frozen=False)

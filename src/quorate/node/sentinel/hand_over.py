@@ -118,7 +118,7 @@ def _encoded(state: HandOver, key: bytes) -> dict[str, object]:
         "session": loop.session,
         "datagrams_sent": loop.datagrams_sent,
         "serials": loop.serials,
-        "heard": [[one.network, frames.seal(one.frame, key).hex(), one.at] for one in loop.heard],
+        "heard": [[one.network, frames.encode_frame(one.frame, key).hex(), one.at] for one in loop.heard],
         "log": loop.log,
         "log_in_use": loop.log_in_use,
         "log_led": loop.log_led,
@@ -177,7 +177,7 @@ def _loop(raw: Mapping[str, Any], key: bytes) -> LoopState:
         datagrams_sent=int(raw["datagrams_sent"]),
         serials=tuple((int(node), int(serial)) for node, serial in raw["serials"]),
         heard=tuple(
-            HeardFrame(str(network), frames.unseal(bytes.fromhex(data), key), float(at))
+            HeardFrame(str(network), frames.decode_frame(bytes.fromhex(data), key), float(at))
             for network, data, at in raw["heard"]
         ),
         log=None if raw["log"] is None else MemberLog(*raw["log"]),

@@ -258,7 +258,7 @@ class HeartbeatSockets:
         """
         for key in self._keys:
             with contextlib.suppress(frames.BadDatagram):
-                return frames.unseal(datagram, key)
+                return frames.decode_frame(datagram, key)
         return None
 
     def _remember_sender(self, network: str, frame: frames.Frame, source: str) -> None:
@@ -281,7 +281,7 @@ class HeartbeatSockets:
         if frame.envelope.reply:
             session, source = self._unrecorded_senders.pop((node, network), (0, ""))
             receivers += [source] if session == frame.envelope.to_session else []
-        data = frames.seal(frame, self._keys[0], bound.size)
+        data = frames.encode_frame(frame, self._keys[0], bound.size)
         for receiver in receivers:
             with contextlib.suppress(OSError):
                 bound.socket.sendto(data, (receiver, self._port))

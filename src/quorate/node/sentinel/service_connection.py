@@ -50,7 +50,7 @@ class DaemonConnection:
         self._on_message = on_message
         self._on_connect = on_connect
         self._connection: socket.socket | None = None
-        self._lines = channel.Lines()
+        self._lines = channel.LineDecoder()
         self._unsent = b""
         self._waiting: dict[type, channel.ToDaemon] = {}
         listen(path, selector, self._accept)
@@ -78,7 +78,7 @@ class DaemonConnection:
         self._on_connect()
 
     def _use(self, connection: socket.socket) -> None:
-        self._connection, self._lines = connection, channel.Lines()
+        self._connection, self._lines = connection, channel.LineDecoder()
         self._selector.register(connection, selectors.EVENT_READ, self._read_and_write)
 
     def _drop(self) -> None:

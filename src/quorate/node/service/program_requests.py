@@ -25,7 +25,7 @@ from quorate.node.tasks.group_keys import ATTRIBUTES_PATH, KEYS_PATH, GroupKeys
 from quorate.ports.store import StoreError, StoreUnavailable
 from quorate.runtime.threads import Pool, in_thread, use_pool
 from quorate.wire.host_channel import RequestToCluster
-from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, refusal
+from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, error_response
 
 STATUS_PATH: Final = "/v1/pacemaker-status"
 LOCKS_PATH: Final = "/v1/locks"
@@ -58,10 +58,12 @@ class ProgramRequests:
             with use_pool(self._threads):
                 return await self._handle(host, message)
         except (StoreError, CorruptData, TimeoutError) as problem:
-            return refusal(503, error("program_database_silent", problem=str(problem) or "it does not respond in time"))
+            return error_response(
+                503, error("program_database_silent", problem=str(problem) or "it does not respond in time")
+            )
         except Exception as fault:  # noqa: BLE001 - a request of a program must not end the service
             log.warning("program request", detail=f"{message.request.method} {message.request.path}: {fault!r}")
-            return refusal(500, error("program_database_silent", problem=repr(fault)))
+            return error_response(500, error("program_database_silent", problem=repr(fault)))
 
     async def _handle(self, host: str, message: RequestToCluster) -> ProgramAnswer | None:
         if message.request.method == "DELETE" and message.request.path.startswith(LOCKS_PATH):
@@ -113,16 +115,18 @@ class ProgramRequests:
         resource, method = message.resource_id, message.request.method
         name = _lock_name(message)
         if method != "PUT":
-            return refusal(405, error("program_path_unknown", method=method, path=message.request.path))
+            return error_response(405, error("program_path_unknown", method=method, path=message.request.path))
         if problem := name_problem(name):
-            return refusal(400, problem)
+            return error_response(400, problem)
         if self._locks.is_full(host, resource, name):
-            return refusal(507, error("locks_too_many", most=MAX_LOCKS))
+            return error_response(507, error("locks_too_many", most=MAX_LOCKS))
         view = self._context.view
         holder = self._locks.acquire(host, resource, name, view.resources_of[view.resources[resource].record.group])
         if holder == resource:
             return DONE
-        return refusal(409, error("lock_taken", lock=name, resource=view.resource_name(view.resources[holder].record)))
+        return error_response(
+            409, error("lock_taken", lock=name, resource=view.resource_name(view.resources[holder].record))
+        )
 
 
 def _is_open_to_standbys(message: RequestToCluster) -> bool:

@@ -44,7 +44,7 @@ class SentinelConnection:
 
     async def messages(self) -> AsyncIterator[tuple[channel.ToDaemon, bool]]:
         """Yield each message and whether it is the newest received, until the connection closes. Raises BadLine."""
-        lines = channel.Lines()
+        lines = channel.LineDecoder()
         while data := await self._reader.read(1 << 16):
             arrived = lines.feed(data)
             for message in arrived:

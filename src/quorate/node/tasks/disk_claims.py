@@ -23,7 +23,7 @@ from quorate.node.tasks.checkpoint_store import owner_guards
 from quorate.ports.store import OutcomeUnknown, Store
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.threads import in_thread
-from quorate.wire.program_requests import DONE, ProgramAnswer, refusal
+from quorate.wire.program_requests import DONE, ProgramAnswer, error_response
 
 STORE_TIMEOUT_S: Final = 5.0
 RETRY_S: Final = 0.05
@@ -40,7 +40,7 @@ async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, s
     quorum = context.quorum_spec
     for device in disks if quorum.kind == "block_device" else ():
         if await in_thread(_is_same_device, device, quorum.path):
-            return refusal(423, error("disk_of_quorum", disk=device))
+            return error_response(423, error("disk_of_quorum", disk=device))
     wanted = dict.fromkeys(filter(None, disks.values()), resource)
     while (guards := owner_guards(context.view, context.node, resource)) is not None:
         users, unchanged = await _read(context.store)
@@ -50,7 +50,7 @@ async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, s
         others = {uuid: user for uuid, user in users.items() if user != resource and user in names}
         for device, uuid in disks.items():
             if uuid in others:
-                return refusal(423, _taken(device, names[others[uuid]]))
+                return error_response(423, _taken(device, names[others[uuid]]))
         record = Put(keys.DISK_CLAIMS, encode(DiskClaims(users=others | wanted)))
         try:
             if (await context.store.commit((*guards, unchanged), [record], timeout_s=STORE_TIMEOUT_S)).succeeded:
@@ -58,7 +58,7 @@ async def claim_disks(context: NodeContext, resource: str, disks: Mapping[str, s
         except OutcomeUnknown:
             continue  # the next read shows whether the write was applied
         await asyncio.sleep(RETRY_S)
-    return refusal(409, error("assignment_over"))
+    return error_response(409, error("assignment_over"))
 
 
 async def claim_problems(store: Store, device: str) -> tuple[Problem, ...]:

@@ -26,7 +26,7 @@ from quorate.node.context import NodeContext
 from quorate.node.tasks.checkpoint_store import owner_guards
 from quorate.ports.store import OutcomeUnknown
 from quorate.runtime.clock import boot_time_s
-from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, json_response, refusal
+from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, error_response, json_response
 
 KEYS_PATH: Final = "/v1/keys"
 KEY_PREFIX: Final = f"{KEYS_PATH}/"
@@ -84,12 +84,12 @@ class GroupKeys:
         """Handle a request for a group's keys or a resource's values. Raises StoreError and CorruptData."""
         known = self._context.view.resources.get(resource)
         if known is None:
-            return refusal(409, error("assignment_over"))
+            return error_response(409, error("assignment_over"))
         group, name = known.record.group, request.path.removeprefix(KEY_PREFIX)
         if request.sender == "type":
             return await self._handle_type_request(resource, request, request_id)
         if name.startswith(PREVIOUS_PREFIXES):
-            return refusal(403, error("group_key_reserved", key=quoted(name)))
+            return error_response(403, error("group_key_reserved", key=quoted(name)))
         key = keys.GROUP_DATA + group
         match request.method:
             case "GET" if request.path == KEYS_PATH:
@@ -111,7 +111,7 @@ class GroupKeys:
 
                 return await self._write(resource, key, change, request_id, "program")
             case method:
-                return refusal(405, error("program_path_unknown", method=method, path=request.path))
+                return error_response(405, error("program_path_unknown", method=method, path=request.path))
 
     async def _handle_type_request(self, resource: str, request: ProgramRequest, request_id: str) -> ProgramAnswer:
         own, name = keys.STORED_VALUES + resource, request.path.removeprefix(KEY_PREFIX)
@@ -133,23 +133,23 @@ class GroupKeys:
         """
         view = self._context.view
         if not request.from_root:
-            return refusal(403, error("program_not_root"))
+            return error_response(403, error("program_not_root"))
         node_name, lifetime = request.query.get("node", ""), request.query.get("lifetime", "forever")
         node = find_node(view, node_name, []) if node_name else None
         number = node.node if node is not None else 0
         up = {node: known.record.incarnation for node, known in view.authority.up().items()}
         attribute = request.path.removeprefix(ATTRIBUTES_PATH)
         if (node_name and node is None) or (lifetime == "reboot" and number not in up):
-            return refusal(404, error("node_attribute_unknown", attribute=quoted(attribute)))
+            return error_response(404, error("node_attribute_unknown", attribute=quoted(attribute)))
         incarnation = up[number] if lifetime == "reboot" else ""
         place, key = keys.GROUP_DATA + view.resources[resource].record.group, f"{number}/{lifetime}/{attribute}"
         if request.method == "GET":
             known = (await self._read(place))[0].attributes.get(key)
             if known is None or known.incarnation != incarnation:
-                return refusal(404, error("node_attribute_unknown", attribute=quoted(attribute)))
+                return error_response(404, error("node_attribute_unknown", attribute=quoted(attribute)))
             return ProgramAnswer(body=known.value.encode())
         if is_standby and number != self._context.node:
-            return refusal(403, error("node_attribute_of_primary", attribute=quoted(attribute)))
+            return error_response(403, error("node_attribute_of_primary", attribute=quoted(attribute)))
         value = request.body.decode(errors="replace") if request.method == "PUT" else None
 
         def change(data: GroupData) -> GroupData | Problem:
@@ -179,17 +179,17 @@ class GroupKeys:
         while True:
             guards = guards_of(self._context.view, self._context.node, resource)
             if guards is None:
-                return refusal(409, error("assignment_over"))
+                return error_response(409, error("assignment_over"))
             data, revision = await self._read(key)
             written = change(data)
             if isinstance(written, Problem):
-                return refusal(_STATUS.get(written.code, 400), written)
+                return error_response(_STATUS.get(written.code, 400), written)
             if written is data:  # the same request was already applied
                 return ProgramAnswer(status=204, version=str(data.writes[request_id]))
             record = encode(written)
             size_bytes = len(encode(written.attributes) if writer == "agent" else record)
             if not self._rates.setdefault((writer, key), _RateLimiter()).allows(size_bytes, boot_time_s()):
-                return refusal(429, error("group_keys_too_often"))
+                return error_response(429, error("group_keys_too_often"))
             unchanged = Unchanged(key, revision) if revision is not None else Absent(key)
             try:
                 done = await self._context.store.commit(
@@ -204,5 +204,5 @@ class GroupKeys:
 
 def _value_response(name: str, entry: StoredValue | None) -> ProgramAnswer:
     if entry is None:
-        return refusal(404, error("group_key_unknown", key=name))
+        return error_response(404, error("group_key_unknown", key=name))
     return ProgramAnswer(body=entry.value, version=str(entry.version))

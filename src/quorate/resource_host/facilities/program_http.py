@@ -17,7 +17,7 @@ import h11
 
 from quorate.model.problems import error
 from quorate.runtime.tasks import start_task
-from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, refusal
+from quorate.wire.program_requests import ProgramAnswer, ProgramRequest, error_response
 from quorate.wire.request_body import receive_body
 
 READ_TIMEOUT_S: Final = 10.0
@@ -43,10 +43,12 @@ async def serve_request(
     except (TimeoutError, ConnectionError):
         return
     except h11.RemoteProtocolError as problem:
-        _send(http, writer, refusal(problem.error_status_hint, error("program_request_invalid", problem=problem)))
+        _send(
+            http, writer, error_response(problem.error_status_hint, error("program_request_invalid", problem=problem))
+        )
         return
     if request is None:
-        _send(http, writer, refusal(413, error("program_request_too_large", limit=MAX_BODY_BYTES)))
+        _send(http, writer, error_response(413, error("program_request_too_large", limit=MAX_BODY_BYTES)))
         return
     # A program that waits for a response may disconnect. Without this check, its connection would stay open.
     handling = start_task(handler(request), "answer", raises=Exception)
