@@ -286,8 +286,8 @@ def _put_file(directory: int, name: str, entry: FileEntry) -> None:
 def _private_directory(directory: int) -> Iterator[int]:
     """Create and open a private temporary directory inside `directory`. Raises OSError, TreeChanging.
 
-    New files are staged there. Otherwise the owner of `directory` could move a new symlink away while root still owns it,
-    and root would later follow it.
+    New files are staged there. Otherwise the owner of `directory` could move a new symlink away while root still owns
+    it, and root would later follow it.
     """
     name = f".quorate-{secrets.token_hex(6)}.partial"
     os.mkdir(name, 0o700, dir_fd=directory)

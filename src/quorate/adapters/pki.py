@@ -5,8 +5,8 @@ separate because etcd accepts every certificate from its CA. Certificates carry 
 nodes and users by their public keys (`control.execution.access`). A replicated resource has its own CA, which grants no
 access to the cluster (decision 0225).
 
-Certificates and keys (EC P-256) are passed as PEM bytes, and `write_files` stores them. `quorate.split_pem_bundle` parses
-certificates.
+Certificates and keys (EC P-256) are passed as PEM bytes, and `write_files` stores them. `quorate.split_pem_bundle`
+parses certificates.
 """
 
 from __future__ import annotations

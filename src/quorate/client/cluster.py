@@ -75,7 +75,10 @@ class PendingChange:
         return self._change.preview
 
     def wait(self, timeout_s: float = WAIT_S) -> ChangeResponse:
-        """Wait until the change has taken effect. `AsyncPendingChange.wait` describes the timeout and the exceptions."""
+        """Wait until the change has taken effect.
+
+        `AsyncPendingChange.wait` describes the timeout and the exceptions.
+        """
         return _run(self._change.wait(timeout_s))
 
 

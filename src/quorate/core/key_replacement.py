@@ -64,8 +64,8 @@ def keys_to_adopt(
     the number of all other nodes.
 
     A node that responded may have been evicted. So if the newer keys are incompatible with each other, more than half
-    of the other nodes must agree. The same is required if the store works with the current keys (`store_works`). Otherwise
-    raise `ConflictingKeys`.
+    of the other nodes must agree. The same is required if the store works with the current keys (`store_works`).
+    Otherwise raise `ConflictingKeys`.
     """
     newer = {node: one for node, one in responses.items() if key_generation(one) > key_generation(held)}
     if all(_accept_each_other(held, one) for one in newer.values()):

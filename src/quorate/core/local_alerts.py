@@ -39,7 +39,10 @@ class LocalAlerts(Value, frozen=True, kw_only=True):
         return bool(self.alerts) and not self.alerts[-1].ended_s
 
     def on_problem(self, now_s: float, new_alert: Callable[[float], Alert], *, may_send: bool) -> LocalAlerts:
-        """Return the next state while the problem lasts. `new_alert` gets its age in seconds, and returns a new alert."""
+        """Return the next state while the problem lasts.
+
+        `new_alert` gets its age in seconds, and returns a new alert.
+        """
         since_s = now_s if self.trouble_since_s is None else min(self.trouble_since_s, now_s)
         begins = may_send and not self.is_open and now_s - since_s >= HOLD_S
         return LocalAlerts(

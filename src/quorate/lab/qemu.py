@@ -142,7 +142,10 @@ def set_failing(machine_directory: Path, disk: str, *, failing: bool, running: b
 
 
 def qmp_command(machine_directory: Path, name: str, /, **arguments: object) -> dict[str, Any]:
-    """Send a QMP command to the machine whose directory is `machine_directory`, and return the result. Raises LabError."""
+    """Send a QMP command to the machine whose directory is `machine_directory`, and return the result.
+
+    Raises LabError.
+    """
     response: dict[str, Any] = {}
     try:
         with socket.socket(socket.AF_UNIX) as monitor, monitor.makefile() as lines:

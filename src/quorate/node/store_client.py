@@ -185,8 +185,8 @@ async def execute_request(
 ) -> Outcome:
     """Send a request of the daemon to the store, and return its outcome.
 
-    If it fails immediately, return after a short pause. `timeout_factor` multiplies a transaction's timeout and the intervals
-    between its attempts.
+    If it fails immediately, return after a short pause. `timeout_factor` multiplies a transaction's timeout and the
+    intervals between its attempts.
     """
     sent_at = boot_time_s()  # a renewed lease counts from the time before its request was sent (rule 1)
     try:

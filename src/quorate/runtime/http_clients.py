@@ -30,8 +30,8 @@ _deadline_s: Final = ContextVar[float | None]("end_s", default=None)
 class HttpClient:
     """An async HTTP client. Call `aclose` after use.
 
-    `tls` is True to use the system's CAs, and False to skip verification. Idle connections are kept for `keepalive_s`. `uds`
-    is the path of a Unix socket for all requests.
+    `tls` is True to use the system's CAs, and False to skip verification. Idle connections are kept for `keepalive_s`.
+    `uds` is the path of a Unix socket for all requests.
     """
 
     def __init__(

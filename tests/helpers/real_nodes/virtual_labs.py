@@ -36,7 +36,10 @@ WATCHDOG = 'watchdog = "/dev/watchdog0"'
 
 
 class Machines:
-    """The machines of a lab, by their numbers. `lab` has the faults: `power_off`, `partition`, `freeze` and the others."""
+    """The machines of a lab, by their numbers.
+
+    `lab` has the faults: `power_off`, `partition`, `freeze` and the others.
+    """
 
     def __init__(self, lab: Lab) -> None:
         self.lab = lab

@@ -207,9 +207,9 @@ class EtcdClient:
     ) -> AsyncGenerator[WatchResponse]:
         """Yield the responses of one watch on one endpoint.
 
-        The end of the stream is always an error. Raises NoResponse after `idle_timeout_s` without a message, so the watch must
-        request more frequent progress notifications. Also raises NoResponse as soon as the endpoint becomes suspect,
-        because heartbeats detect a lost node earlier.
+        The end of the stream is always an error. Raises NoResponse after `idle_timeout_s` without a message, so the
+        watch must request more frequent progress notifications. Also raises NoResponse as soon as the endpoint becomes
+        suspect, because heartbeats detect a lost node earlier.
         """
         connections = self._connections
         connection, content = await connections.acquire(endpoint), bytearray()

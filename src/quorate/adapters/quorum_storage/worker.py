@@ -22,7 +22,10 @@ class Worker:
     def __init__(
         self, name: str, timeout_s: float, expected_errors: tuple[type[Exception], ...] = (ClaimRefused,)
     ) -> None:
-        """`timeout_s` is the timeout per operation. Any exception not in `expected_errors` means that the storage failed."""
+        """`timeout_s` is the timeout per operation.
+
+        Any exception not in `expected_errors` means that the storage failed.
+        """
         self._name = name
         self._timeout_s = timeout_s
         self._pool = ThreadPoolExecutor(1, thread_name_prefix="quorum-storage")
@@ -32,8 +35,8 @@ class Worker:
     async def run(self, work: Callable[[], T], limit_s: float | None = None) -> T:
         """Run an operation in the thread and return its result. `limit_s` overrides the default timeout.
 
-        Raises the errors in `expected_errors`, and StorageLost on any other failure or a timeout. Others may be able to write
-        to the storage, and nothing that they write may crash the daemon.
+        Raises the errors in `expected_errors`, and StorageLost on any other failure or a timeout. Others may be able to
+        write to the storage, and nothing that they write may crash the daemon.
         """
         if self._hangs():
             raise StorageLost(f"{self._name} does not respond")

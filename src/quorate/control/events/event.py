@@ -16,8 +16,8 @@ class ClusterEvent(NamedTuple):
     """Something that happened in the cluster.
 
     `code` selects a template in the message catalog, `name` is the name of the object, and `data` holds the
-    machine-readable details. The template's placeholders are filled from `name`, `data` and `params`. A value in `params`
-    overrides one in `data`, for example to show a node's name instead of its number.
+    machine-readable details. The template's placeholders are filled from `name`, `data` and `params`. A value in
+    `params` overrides one in `data`, for example to show a node's name instead of its number.
     """
 
     code: str

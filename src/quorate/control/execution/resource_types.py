@@ -30,8 +30,8 @@ class TypeCatalogue(Protocol):
     def find(self, type_name: str) -> Manifest | None:
         """Return the manifest of a resource type.
 
-        `type_name` is the type's name in Quorate, its name in WSFC, or the location of its code. Raises TypeNotLoaded in
-        the event loop.
+        `type_name` is the type's name in Quorate, its name in WSFC, or the location of its code. Raises TypeNotLoaded
+        in the event loop.
         """
 
     def why_unusable(self, type_name: str) -> str:

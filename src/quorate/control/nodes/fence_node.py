@@ -21,7 +21,10 @@ from quorate.runtime.threads import in_thread
 def record_fence_request(
     view: ClusterView, name: str, acting_node: int, change_context: ChangeContext
 ) -> Transaction[ChangeResult]:
-    """Write the request's audit record, so that a node without quorum cannot fence. `acting_node` is the acting node."""
+    """Write the request's audit record, so that a node without quorum cannot fence.
+
+    `acting_node` is the acting node.
+    """
     node = require(find_node, view, name)
     problems = [] if fence_levels(view, node.node) else [error("fence_without_device", where="node", node=node.name)]
     problems += [error("fence_of_own_node", where="node", node=node.name)] if node.node == acting_node else []

@@ -112,7 +112,8 @@ def store_outage_problem(
 ) -> Problem | None:
     """Return the problem that the store has been unreachable for `age_s` seconds, or None if this time is short.
 
-    `has_responded` is False if the store has not responded since this node started. Then even a short time is a problem.
+    `has_responded` is False if the store has not responded since this node started. Then even a short time is a
+    problem.
     """
     if has_responded and age_s < STALE_AFTER_S:
         return None

@@ -2,7 +2,8 @@
 
 The starting node suspects the recorded coordinator and waits for its lease to expire, as a node that is up would. But
 the starting node has not been admitted, so the coordinator may keep its authority without this node's acknowledgements.
-Therefore `_forming_condition` adds conditions, and every member record behind the decision guards the forming transaction.
+Therefore `_forming_condition` adds conditions, and every member record behind the decision guards the forming
+transaction.
 
 While a node tries to form the cluster, it also asks to be admitted. It stops trying when it hears a coordinator.
 """

@@ -1,7 +1,7 @@
 """Hand the coordinator role to another node, after a partial partition or after the role was released.
 
-This module neither suspects nodes nor declares them down. `resolve_partitions` returns the nodes that must be ordered to
-leave the cluster.
+This module neither suspects nodes nor declares them down. `resolve_partitions` returns the nodes that must be ordered
+to leave the cluster.
 """
 
 from __future__ import annotations

@@ -2,7 +2,8 @@
 
 `step` is level-triggered: it acts on the current view (from the store) and report (from the sentinel), not on the last
 event. Each step asks for at most one store request per purpose, and builds the complete order for the sentinel.
-`handle_outcome` processes the outcomes of the requests. `Membership` also decides when the other modules of this package run.
+`handle_outcome` processes the outcomes of the requests. `Membership` also decides when the other modules of this
+package run.
 """
 
 from __future__ import annotations

@@ -250,7 +250,10 @@ def _next_failover(view: ClusterView, group: str, time: DecisionTime) -> str:
 
 
 def _failures(view: ClusterView, resource: ResourceSpec, shown_error: str) -> list[str]:
-    """Return the failures of the resource that each node has recorded. `shown_error` is an error that was already shown."""
+    """Return the failures of the resource that each node has recorded.
+
+    `shown_error` is an error that was already shown.
+    """
     sentences: list[str] = []
     current = view.assignments.get(resource.group)
     stay = " during its last stay" if current is not None and len(current.record.failovers) >= len(view.nodes) else ""

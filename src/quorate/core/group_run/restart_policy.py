@@ -1,8 +1,8 @@
 """Decide what the owner does after a resource fails: restart it, retry later, or give up.
 
-The rules are those of behaviours 03 §7.3 and §7.4. `RestartCounts` holds the policy's state for one resource. `update_counts`
-is called repeatedly while the resource is failed, and returns the new counts. `restart_at` says when to bring the
-resource online again. `no_restart_reason` says why no restart is left on this node:
+The rules are those of behaviours 03 §7.3 and §7.4. `RestartCounts` holds the policy's state for one resource.
+`update_counts` is called repeatedly while the resource is failed, and returns the new counts. `restart_at` says when to
+bring the resource online again. `no_restart_reason` says why no restart is left on this node:
 
 - `exhausted`: the restart threshold is reached, or restarts are disabled (RestartAction 0)
 - `paused`: no resource is started on a paused node; the policy starts over when the node is resumed

@@ -1,9 +1,9 @@
 """Decide whether a node's etcd member is healthy, and how fast its disk is (decision 0077).
 
-A member has failed if it has not responded for `UNRESPONSIVE_AFTER_S`, which is longer than a start takes. A disk counts as slow if
-the mean fsync time, from etcd's own metrics, is too long between two checks twice in a row. So one slow moment does not
-count. The data of the members are compared at the same revision, at which they must be equal. If they differ, one
-member is corrupt.
+A member has failed if it has not responded for `UNRESPONSIVE_AFTER_S`, which is longer than a start takes. A disk
+counts as slow if the mean fsync time, from etcd's own metrics, is too long between two checks twice in a row. So one
+slow moment does not count. The data of the members are compared at the same revision, at which they must be equal. If
+they differ, one member is corrupt.
 """
 
 from __future__ import annotations

@@ -79,9 +79,9 @@ class KeyReplacementTask:
         """Set up the task. `fetch_keys` fetches the shared keys from another node.
 
         `on_changed` makes the node's processes use the key files. Its argument is True if the set of trusted CAs has
-        changed, which requires a restart of the etcd member. `on_evicted` is called when most other nodes report that this
-        node was evicted. `on_ready` is called after the startup request for newer keys, when the node may take part in the
-        cluster.
+        changed, which requires a restart of the etcd member. `on_evicted` is called when most other nodes report that
+        this node was evicted. `on_ready` is called after the startup request for newer keys, when the node may take
+        part in the cluster.
         """
         self._context = context
         self._view = context.view
@@ -135,7 +135,10 @@ class KeyReplacementTask:
                 await self.check_absent_nodes()
 
     async def check_absent_nodes(self) -> None:
-        """Get newer keys from the nodes that are down, if most other nodes have them. Raises OSError and CorruptData."""
+        """Get newer keys from the nodes that are down, if most other nodes have them.
+
+        Raises OSError and CorruptData.
+        """
         absent = [spec.node for spec in self._context.nodes() if spec.node not in self._view.authority.up()]
         # The keys of a minority would only cause a warning, and that of one node is enough.
         if absent and self._view.nodes and (2 * len(absent) >= len(self._view.nodes) or self._context.leads()):

@@ -83,7 +83,8 @@ class LoopState:
 class SentinelLoop:
     """Makes all decisions of a sentinel.
 
-    Call the method for an input, then `take_outputs` to get the outputs, then wait for the next input or until `deadline`.
+    Call the method for an input, then `take_outputs` to get the outputs, then wait for the next input or until
+    `deadline`.
     """
 
     def __init__(

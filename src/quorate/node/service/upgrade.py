@@ -44,8 +44,8 @@ class UpgradeRefused(Exception):
 def installed_python(running: Path) -> str:
     """Return the installed release's Python interpreter. `running` is the running release's directory.
 
-    A node that was not installed from the package re-executes its own release. Raises UpgradeRefused if non-root users can
-    modify the installed release: an operator could then make root execute their program.
+    A node that was not installed from the package re-executes its own release. Raises UpgradeRefused if non-root users
+    can modify the installed release: an operator could then make root execute their program.
     """
     installed = running.parent / "current" / "bin" / Path(sys.executable).name
     if not installed.exists():

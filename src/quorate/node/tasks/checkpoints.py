@@ -8,8 +8,8 @@
   While it waits, the group counts as coming online, so nothing takes it for stopped. If a resource restarts on the same
   node and its last changes could not be saved, nothing is restored: the local files are the newest.
 - After a resource has stopped, its file trees are saved once more, to include what it wrote while going offline. The
-  host's report of the stop is delayed for at most `LAST_SAVE_TIMEOUT_S`. Meanwhile the resource counts as running, so it
-  does not start on another node yet.
+  host's report of the stop is delayed for at most `LAST_SAVE_TIMEOUT_S`. Meanwhile the resource counts as running, so
+  it does not start on another node yet.
 
 Files are read and written in threads. A hung disk affects only the resources with checkpoints on it.
 """
@@ -71,8 +71,8 @@ class CheckpointTask:
     """Saves and restores the checkpoints of the resources on this node.
 
     `online` returns the resources that are online on this node. `is_command_valid` returns True if a command to bring a
-    resource online may be sent now. `send_command` sends such a command to the resource's host. `on_not_sent` reports that
-    such a command was not sent, and why.
+    resource online may be sent now. `send_command` sends such a command to the resource's host. `on_not_sent` reports
+    that such a command was not sent, and why.
     """
 
     def __init__(

@@ -74,8 +74,8 @@ class WitnessMemberAge:
     async def report(self, log: MemberLog, nodes: tuple[WitnessedNode, ...], *, has_leader: bool) -> bool:
         """Report the running member's log position to all nodes. Return False if the member must not run.
 
-        A virtual machine can be rolled back while the member runs. Once the member has a leader (`has_leader`), it is too late
-        to stop it.
+        A virtual machine can be rolled back while the member runs. Once the member has a leader (`has_leader`), it is
+        too late to stop it.
         """
         await self._seen.newest(log, note=True)
         heard = await self._query_all(log, nodes, in_use=True)

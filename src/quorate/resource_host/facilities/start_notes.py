@@ -38,7 +38,10 @@ class StartMarker(Value, frozen=True):
 
 
 class StartMarkers:
-    """The start markers of one node. `directory` is persistent, and `volatile_directory` is a directory that a reboot clears."""
+    """The start markers of one node.
+
+    `directory` is persistent, and `volatile_directory` is a directory that a reboot clears.
+    """
 
     def __init__(self, directory: Path, volatile_directory: Path, host: str) -> None:
         self._directory = directory
@@ -53,7 +56,10 @@ class StartMarkers:
         _write(self._directory / f"{spec.resource_id}{SUFFIX}", marker, durable=True)
 
     def update(self, spec: Open, live_properties: set[str]) -> None:
-        """Update what `stop` needs: the properties in `live_properties`, re-encrypted secrets, new disks. Raises OSError."""
+        """Update what `stop` needs: the properties in `live_properties`, re-encrypted secrets, new disks.
+
+        Raises OSError.
+        """
         if (marker := self.read(spec.resource_id)) is None:
             return
         old = marker.spec.secrets

@@ -36,8 +36,8 @@ from quorate.sdk.units import UnitFailed, UnitMissing, Units
 from quorate.wire.holdings import UnitHandle
 
 MIN_POLL_INTERVAL_S: Final = 0.005
-"""The initial delay before systemd is queried after a process of a unit has exited. It grows up to `MAX_POLL_INTERVAL_S`,
-because a unit may run stop commands."""
+"""The initial delay before systemd is queried after a process of a unit has exited. It grows up to
+`MAX_POLL_INTERVAL_S`, because a unit may run stop commands."""
 MAX_POLL_INTERVAL_S: Final = 0.5
 CLEAN_UP_TIMEOUT_S: Final = 5.0
 """How long systemd may clean up after a unit's main process has crashed. After that, the unit counts as failed."""

@@ -30,7 +30,8 @@ CONNECT_TIMEOUT_S: Final = 5.0
 """How long a new primary waits while too few synchronous standbys are connected."""
 DROP_LAG_BYTES: Final = 128 << 20
 REJOIN_LAG_BYTES: Final = 16 << 20
-"""A member is dropped when its replay lags the best replica by `DROP_LAG_BYTES`, and readmitted within `REJOIN_LAG_BYTES`."""
+"""A member is dropped when its replay lags the best replica by `DROP_LAG_BYTES`, and readmitted within
+`REJOIN_LAG_BYTES`."""
 
 
 def caught_up_standbys(applied: Mapping[str, int], members: Collection[str], num_sync: int) -> set[str]:

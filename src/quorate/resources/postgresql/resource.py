@@ -597,7 +597,10 @@ class Postgresql(ReplicatedType):
 
     @override
     async def is_alive(self) -> bool:
-        """Return True if the server accepts new connections and answers queries. `FullDiskPolicy` handles a full disk."""
+        """Return True if the server accepts new connections and answers queries.
+
+        `FullDiskPolicy` handles a full disk.
+        """
         if not self._server.running:
             await self._report_exit()
             return False

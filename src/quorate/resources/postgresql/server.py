@@ -180,7 +180,10 @@ class Server:
             self._context.log(result.text)
 
     async def require_unused(self, settings: Settings, directory: str = "") -> None:
-        """Raise CannotComeOnlineHere if any server uses the data directory, or `directory`. This one must be stopped."""
+        """Raise CannotComeOnlineHere if any server uses the data directory, or `directory`.
+
+        This one must be stopped.
+        """
         await self._require_killed()
         await require_no_server(ServerKey("postgresql", directory or settings.data_folder, settings.user))
 
@@ -262,7 +265,8 @@ class Server:
     async def query(self, *statements: str, kind: str = "", timeout_s: float = QUERY_TIMEOUT_S) -> list[Row]:
         """Execute statements, and return all their rows. Raise QueryFailed.
 
-        The connection stays open until the server exits. There is one for each `kind`, such as `REPLICATION_CONNECTION`.
+        The connection stays open until the server exits. There is one for each `kind`, such as
+        `REPLICATION_CONNECTION`.
         """
         rows = list[Row]()
         try:

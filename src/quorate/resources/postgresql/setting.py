@@ -162,8 +162,8 @@ class LiveConfig:
     async def block_commits(self, *statements: str, reject_clients: bool = False) -> int:
         """Block the acknowledgment of all commits from now on, and return the current end of the WAL.
 
-        `statements` are executed before the block is verified. With `reject_clients`, also stop admitting clients. Raise
-        QueryFailed or ResourceFailed.
+        `statements` are executed before the block is verified. With `reject_clients`, also stop admitting clients.
+        Raise QueryFailed or ResourceFailed.
         """
         nobody = replace(
             self.current,

@@ -93,7 +93,8 @@ def parse_state(text: str) -> RedisState | None:
 def infer_lost_state(details: str, known: RedisState | None, stored_identity: str) -> RedisState | None:
     """Return what a server without the function is sure to have, or None if it may have lost its data too.
 
-    `known` is the last state since the server started. `stored_identity` is the identity from the file next to the data.
+    `known` is the last state since the server started. `stored_identity` is the identity from the file next to the
+    data.
     """
     state = parse_state(f"{known.data if known else stored_identity} 0 0\n{details}")
     if state is None or (state.is_replica and not state.aof_enabled):

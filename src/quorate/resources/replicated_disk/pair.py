@@ -46,8 +46,8 @@ class PairState(Value, frozen=True, kw_only=True):
     def position_of(self, address: str, recorded: Position, *, has_diverged: bool) -> Position:
         """Return the position of an up-to-date replica. `recorded` is its position from when it was last primary.
 
-        `has_diverged` is True if DRBD's bitmap has blocks that only this replica has. On a standby, that happens only if
-        the primary's disk has failed. The primary records that too, but can lose power first.
+        `has_diverged` is True if DRBD's bitmap has blocks that only this replica has. On a standby, that happens only
+        if the primary's disk has failed. The primary records that too, but can lose power first.
         """
         if address != self.standby or self.position <= recorded:
             return recorded

@@ -58,8 +58,8 @@ An election loses at most the first two attempts. After that the store is slow, 
 class DaemonDecisions:
     """Makes the daemon's decisions.
 
-    Pass inputs, call `step`, then `take_outputs` the outputs and wait until `deadline`. After a report from the sentinel, a
-    step is needed only if `needs_step` says so.
+    Pass inputs, call `step`, then `take_outputs` the outputs and wait until `deadline`. After a report from the
+    sentinel, a step is needed only if `needs_step` says so.
     """
 
     def __init__(

@@ -107,7 +107,10 @@ class Backups:
         return "; ".join(filter(None, problems))
 
     async def before_promotion(self) -> None:
-        """Pause the archiver until this primary is confirmed as the repository's writer. `step_as_primary` reports any failure."""
+        """Pause the archiver until this primary is confirmed as the repository's writer.
+
+        `step_as_primary` reports any failure.
+        """
         await self._stop_work()
         self._is_primary = True
         with contextlib.suppress(ResourceProblem):

@@ -208,7 +208,8 @@ class RepositoryMaintainer:
     ) -> None:
         """Raise if an additional repository has another writer, because pgBackRest archives to all of them.
 
-        An empty one may be an unmounted share. It is initialized only with `take_over`, or if the first one `is_new` too.
+        An empty one may be an unmounted share. It is initialized only with `take_over`, or if the first one `is_new`
+        too.
         """
         empty = 0
         for further in self._repository.additional():
