@@ -27,7 +27,7 @@ from figures import exit_status, report, sized
 from quorate.api.listeners.server import ApiServer, ConsoleSocket
 from quorate.control.cluster.sessions import create_session, new_session, token_hash
 from quorate.control.groups.group import start_group, stop_group
-from quorate.web.signing_in import COOKIE
+from quorate.web.sign_in_pages import COOKIE
 from quorate.wire.console_connection import bind_session
 
 NODES, GROUPS, READERS = sized((64, 1000, 50), (3, 15, 2))

@@ -29,7 +29,7 @@ from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario
 from quorate.lab.type_check.trial_cluster import TrialCluster
-from quorate.resource_host.facilities.holdings import HandlesClient
+from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.mounts import HostedMounts
 from quorate.runtime.clock import boot_time_s
 

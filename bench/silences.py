@@ -20,7 +20,7 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, until
 import many_groups
 from figures import exit_status, report, sized
 from other_clusters import NODES, TIMEOUT_S, first_answer_ms
-from quorate.files.control_groups import cgroup_directory_of, is_frozen
+from quorate.files.cgroups import cgroup_directory_of, is_frozen
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.lab.scenario import Scenario, prefer_own_programs

@@ -11,8 +11,8 @@ from quorate.core.validation.report import build_report
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import default_directory
 from quorate.node.config.settings import Settings
-from quorate.node.validation.asking import measure_machines
-from quorate.node.validation.conversation import open_command_session
+from quorate.node.validation.initiator import measure_machines
+from quorate.node.validation.session import open_command_session
 from quorate.runtime.own_programs import python_module
 
 LAB = "bench-validate"

@@ -14,8 +14,8 @@ import pytest
 from user_folders import Directories
 
 from quorate.adapters import file_trees
+from quorate.adapters.encryption import decrypt, derive_key, keyed_digest, seal
 from quorate.adapters.file_trees import TreeChanging, TreeTooLarge, read_tree, tree_metadata, write_tree
-from quorate.adapters.sealing import decrypt, derive_key, keyed_digest, seal
 from quorate.model.backup.checkpoint import FileEntry, FileTree
 from quorate.model.base import CorruptData, replace
 from quorate.ports.secret_keys import CannotDecrypt

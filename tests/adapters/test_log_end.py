@@ -8,8 +8,8 @@ import pytest
 from servers.etcd_members import running_members
 
 from quorate.adapters.etcd.client import EtcdClient
-from quorate.adapters.etcd.log_end import UnreadableWal, read_wal_end
 from quorate.adapters.etcd.store import EtcdStore
+from quorate.adapters.etcd.wal import UnreadableWal, read_wal_end
 from quorate.model.quorum.member_log import MemberLog
 from quorate.model.records import Put
 

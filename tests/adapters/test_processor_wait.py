@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from quorate.adapters.process.cpu_wait import CpuWait
 from quorate.adapters.process.proc import state_of
-from quorate.adapters.process.processor_wait import CpuWait
 
 HOUR_S = 3600.0
 TIMEOUT_S = 60.0

@@ -7,7 +7,7 @@ import contextlib
 import pytest
 from user_folders import Directories
 
-from quorate.adapters.profiles import ClientContext, new_directory, write_context, write_files
+from quorate.adapters.contexts import ClientContext, new_directory, write_context, write_files
 from quorate.model.problems import Refused
 
 pytestmark = pytest.mark.root

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.adapters.program_groups import (
+from quorate.adapters.program_cgroups import (
     CgroupV1,
     CgroupV2,
     LimitCounts,
@@ -32,7 +32,7 @@ def own(tmp_path: Path, text: str) -> Path:
 
 
 def resources(tmp_path: Path, controllers: str) -> Path:
-    """Make the control group that `node.sentinel.processor_groups` prepares."""
+    """Make the control group that `node.sentinel.node_cgroups` prepares."""
     group = tmp_path / "system.slice/quorate.service/resources"
     (group / "hosts").mkdir(parents=True)
     (group / "cgroup.subtree_control").write_text(controllers)

@@ -21,10 +21,10 @@ from quorate.api.forwarding import Forwarder
 from quorate.api.listeners.identity import CallerProtocol
 from quorate.api.routes import MAX_BODY_BYTES, ROUTES
 from quorate.web.app import Console
+from quorate.web.daemon_client import DaemonClient
 from quorate.web.protection import MAX_FORM_BYTES
 from quorate.web.server import BrowserProtocol, console_config
-from quorate.web.service import DaemonClient
-from quorate.web.signing_in import COOKIE
+from quorate.web.sign_in_pages import COOKIE
 
 RETRY_FOR_S = 30.0
 

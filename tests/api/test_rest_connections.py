@@ -19,7 +19,7 @@ from quorate.api.listeners import identity
 from quorate.api.listeners.console_proxy import ConsoleProxy
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
-from quorate.api.listeners.unidentified_connections import (
+from quorate.api.listeners.unauthenticated import (
     ACCEPT_ROUNDS,
     MAX_UNAUTHENTICATED,
     MAX_UNAUTHENTICATED_PER_SOURCE,
@@ -52,7 +52,7 @@ async def test_idle_connection_ends_if_its_client_has_shown_no_certificate(
 
 
 async def test_connection_that_never_starts_tls_is_closed(rest: Rest, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("quorate.api.listeners.unidentified_connections.HANDSHAKE_TIMEOUT_S", 0.1)
+    monkeypatch.setattr("quorate.api.listeners.unauthenticated.HANDSHAKE_TIMEOUT_S", 0.1)
     another = ApiServer()
     await another.start(rest.world, None, [("127.0.0.1", 0)], TlsPaths.in_directory(rest.pki))
     reader, writer = await asyncio.open_connection("127.0.0.1", another.ports[0])

@@ -26,7 +26,7 @@ from quorate.control.cluster.sessions import MAX_SESSIONS
 from quorate.control.execution import executor
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.line_limit import MAX_LINES
+from quorate.model.log_rate_limit import MAX_LINES
 from quorate.model.sessions import IDLE_TIMEOUT_S, LINK_TTL_S, SESSION_TTL_S
 from quorate.model.users import UserCertificate
 from quorate.wire.backup_archive import read_archive

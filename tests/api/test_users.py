@@ -22,7 +22,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world, issue_client_cer
 from starlette.routing import Route
 
 from quorate.adapters import pki
-from quorate.adapters.profiles import ClientContext, load_contexts, write_context
+from quorate.adapters.contexts import ClientContext, load_contexts, write_context
 from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.listeners.identity import MAX_CONNECTIONS_PER_USER, TlsPaths

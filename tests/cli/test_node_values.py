@@ -8,7 +8,7 @@ from pathlib import Path
 from in_memory.command_line import CommandLine
 
 from quorate.control.queries.can_run import build_preflight, show_preflight
-from quorate.core.membership.deletion_of_node import cleanup_writes
+from quorate.core.membership.node_deletion import cleanup_writes
 from quorate.model.base import decode
 from quorate.model.records import Put
 from quorate.model.resources.node_check import NodeCheck, PreflightResult

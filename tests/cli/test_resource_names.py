@@ -18,7 +18,7 @@ from in_memory.command_line import CommandLine
 import quorate
 from quorate.api.routes import ROUTES
 from quorate.cli.main import main
-from quorate.control.execution.list_part import PageRequest
+from quorate.control.execution.pagination import PageRequest
 from quorate.control.queries.objects import list_resources
 from quorate.model.problems import Refused
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 from in_memory.command_line import CommandLine, command_line
 
-from quorate.adapters.profiles import ClientContext
+from quorate.adapters.contexts import ClientContext
 from quorate.model.base import decode
 
 

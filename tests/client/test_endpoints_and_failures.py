@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 
 from quorate.adapters import pki
-from quorate.adapters.profiles import ClientContext, contexts_directory, load_contexts, save_context
+from quorate.adapters.contexts import ClientContext, contexts_directory, load_contexts, save_context
 from quorate.api.stream import format_event
 from quorate.client import NoConnection, OutcomeUnknown, Unavailable, open_cluster
 from quorate.client.endpoints import find_endpoints, no_connection

@@ -18,7 +18,7 @@ from quorate.control.groups import move as moving
 from quorate.control.groups import resource as resources
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.core.cluster_view import ClusterView
-from quorate.core.explain.copies import describe_instances
+from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.group import explain_group
 from quorate.core.failover.decide import decide
 from quorate.core.group_run.start_order import StartOrder
@@ -28,13 +28,13 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.checks import CheckReport, CheckSpec
 from quorate.model.common_properties import CLUSTER, GROUP, NODE, RESOURCE
+from quorate.model.formatting import readable
 from quorate.model.membership import FormingRecord
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.units import UnitsStatus, UnitState
 from quorate.model.resources.workload import NO_FLAGS, Assignment, ResourceFlags, ResourceSpec
-from quorate.model.shown_text import readable
 from quorate.node.service.decisions.coordinator import NodeUptimes
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest
 from quorate.schema.groups import MaintenanceRequest, MoveRequest, NewGroup

@@ -15,7 +15,7 @@ from decisions.group_stage import GroupStage
 from decisions.replay import Verb
 from decisions.statements import Event, Truth
 from decisions.written_fields import seconds
-from quorate.control.execution.list_part import WHOLE_LIST
+from quorate.control.execution.pagination import WHOLE_LIST
 from quorate.control.queries.explain import explain_group_view, explain_node_view, explain_resource_view
 from quorate.control.queries.incidents import list_incidents, show_incident
 from quorate.control.queries.stale_data import store_outage_problem
@@ -23,7 +23,7 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.alerts import AlertTracker, due_messages, with_result
 from quorate.core.cluster_view import ClusterView
 from quorate.core.incidents.recorder import IncidentRecorder
-from quorate.core.membership.deletion_of_node import node_deletion_writes
+from quorate.core.membership.node_deletion import node_deletion_writes
 from quorate.core.replication.replica import ReplicaState
 from quorate.model import keys
 from quorate.model.alerts import AlertReceiver

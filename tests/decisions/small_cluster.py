@@ -17,7 +17,7 @@ from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.membership import CoordinatorRecord, MemberRecord
 from quorate.model.records import Absent, Delete, Equals, Guard, Position, Unchanged, WatchEvent, Write
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.clones import stored_id
 from quorate.model.resources.replication import ReplicaStatus
 from quorate.model.resources.workload import NO_FLAGS, Assignment, ResourceFlags, ResourceState
 from quorate.node.service.decisions.coordinator import Coordinator

@@ -23,7 +23,7 @@ from quorate.node.service.resource_types import InstalledTypes
 from quorate.ports.alerts import AlertMessage
 from quorate.ports.quorum_storage import ClaimRefused, Progress
 from quorate.resources import BUILT_IN, find_manifest
-from quorate.resources.loading.own_types import TypeUnusable, load_from
+from quorate.resources.loading.custom_types import TypeUnusable, load_from
 from quorate.sdk.facilities import CannotStart, Program
 
 PAGE = Path(__file__).parents[2] / "docs/reference/paths.md"

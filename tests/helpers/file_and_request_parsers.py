@@ -17,7 +17,7 @@ from in_memory.node_in_memory import NodeInMemory
 from servers import http2_server
 from starlette.types import Message
 
-from quorate.adapters import sealing
+from quorate.adapters import encryption
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.http2 import Connection
 from quorate.adapters.etcd.messages import Event, Header, StoredKey, WatchResponse
@@ -52,7 +52,7 @@ from quorate.model.secret import Secret, fence_binding
 from quorate.node.config import settings
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_signer import CertificateSigner
-from quorate.node.sentinel.holdings import HandleRegistry
+from quorate.node.sentinel.handles import HandleRegistry
 from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotDecrypt
 from quorate.ports.store import Compacted
 from quorate.resources.generic_application import PID_FILE_BYTES
@@ -171,8 +171,8 @@ def read_connection(data: bytes) -> None:
     connection.data_received(data)
 
 
-KEY: Final = bytes(sealing.KEY_BYTES)
-KEYS: Final = sealing.read_keyring_text(f"{PASS_PHRASE_KEY} {KEY.hex()}\n")
+KEY: Final = bytes(encryption.KEY_BYTES)
+KEYS: Final = encryption.read_keyring_text(f"{PASS_PHRASE_KEY} {KEY.hex()}\n")
 PASSWORD: Final = fence_binding("pdu", "passwd")
 
 
@@ -242,13 +242,13 @@ PARSERS: Final = {
         (CorruptData, Refused, CannotDecrypt),
     ),
     "content of an encrypted value": Parser(
-        lambda data: restore_password(Secret(key=PASS_PHRASE_KEY, sealed=sealing.seal(KEY, data, PASSWORD))),
+        lambda data: restore_password(Secret(key=PASS_PHRASE_KEY, sealed=encryption.seal(KEY, data, PASSWORD))),
         (b'"very secret"',),
         (Refused, CannotDecrypt),
     ),
     "keys for the secrets of a backup": Parser(
-        lambda data: sealing.read_keyring_text(data.decode(errors="replace")).check(),
-        (b"pass phrase " + b"0f" * sealing.KEY_BYTES + b"\n",),
+        lambda data: encryption.read_keyring_text(data.decode(errors="replace")).check(),
+        (b"pass phrase " + b"0f" * encryption.KEY_BYTES + b"\n",),
         (CannotDecrypt,),
         max_bytes=1 << 20,
     ),

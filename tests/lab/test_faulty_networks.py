@@ -18,7 +18,7 @@ from real_nodes.cable import hear_announcements
 from real_nodes.made_labs import seen_from_here, state_directory
 from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
-from quorate.adapters.etcd.log_end import read_wal_end
+from quorate.adapters.etcd.wal import read_wal_end
 from quorate.adapters.kernel.neighbours import ANNOUNCE_AFTER_S
 from quorate.lab import backends
 from quorate.lab.plan import LabError

@@ -11,7 +11,7 @@ from real_nodes.made_labs import namespaced, on_loopback, quorate_output, run_pr
 from real_nodes.under_watch import Cluster, until
 from real_nodes.witness_hosts import Witness
 
-from quorate.core.authority.lease_alone import SINGLE_NODE_LEASE_S
+from quorate.core.authority.single_node_lease import SINGLE_NODE_LEASE_S
 from quorate.lab.scenario import Scenario
 from quorate.runtime.clock import boot_time_s
 

@@ -16,8 +16,8 @@ from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import DIRECTORY_ENVIRONMENT
 from quorate.lab.scenario import PROGRAM
 from quorate.node.config.settings import Settings
-from quorate.node.validation.asking import measure_machines
-from quorate.node.validation.conversation import open_command_session
+from quorate.node.validation.initiator import measure_machines
+from quorate.node.validation.session import open_command_session
 from quorate.runtime.own_programs import python_module
 
 FIREWALL = """table inet firewall {

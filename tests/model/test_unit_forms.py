@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.model.resources.unit_forms import PROPERTIES, UnitAnalysis, analyze_unit
+from quorate.model.resources.unit_analysis import PROPERTIES, UnitAnalysis, analyze_unit
 from quorate.resources import UnknownType, find_type
 
 EMPTY = dict.fromkeys(PROPERTIES, "")

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from quorate.files.growing_logs import MAX_LOG_BYTES, limit_log_size
+from quorate.files.log_rotation import MAX_LOG_BYTES, limit_log_size
 from quorate.node.log_size import CHECK_INTERVAL_S, QUIET_INTERVAL_S, limit_log_sizes
 
 

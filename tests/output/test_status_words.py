@@ -6,7 +6,7 @@ import pytest
 
 from decisions.reader_stage import ReaderStage
 from decisions.replay import replay
-from quorate.control.execution.list_part import WHOLE_LIST
+from quorate.control.execution.pagination import WHOLE_LIST
 from quorate.control.local_time import format_at_time
 from quorate.control.queries.failures import MAX_EXPLAINED_GROUPS
 from quorate.control.queries.incidents import list_incidents

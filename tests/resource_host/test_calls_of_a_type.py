@@ -13,7 +13,7 @@ import pytest
 from in_memory.quiet_host import QuietHost
 from loop_clock import pass_time
 
-from quorate.adapters import sealing
+from quorate.adapters import encryption
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.secret import resource_binding
@@ -159,7 +159,7 @@ async def test_log_line_of_a_resource_type_is_cut_after_500_characters() -> None
 @pytest.mark.parametrize("value", [["PIN"], "PIN=hush", [1]])
 async def test_secret_with_a_wrong_form_keeps_a_resource_offline(value: PropertyValue) -> None:
     """The encrypted values of a restored backup can be anything."""
-    keys, name = sealing.read_keyring_text(sealing.new_key().decode()), "secret_environment"
+    keys, name = encryption.read_keyring_text(encryption.new_key().decode()), "secret_environment"
     host = QuietHost(keys)
     secrets = {name: keys.seal(value, resource_binding("r", name), "1")}
     instance = Instance(Open("r", "generic_application", "a", {}, secrets=secrets), GenericApplication, {}, host)

@@ -24,10 +24,10 @@ from quorate.files.mounts import mount_of, mounts_of_device
 from quorate.files.unmounting import unmount_all
 from quorate.model.base import replace
 from quorate.model.resources.properties import PropertyValue
-from quorate.node.sentinel.holdings import HandleRegistry
-from quorate.node.sentinel.holdings_server import HandlesServer
+from quorate.node.sentinel.handles import HandleRegistry
+from quorate.node.sentinel.handles_server import HandlesServer
 from quorate.node.sentinel.processes import Children
-from quorate.wire.holdings import FileSystemHandle
+from quorate.wire.handles import FileSystemHandle
 from quorate.wire.host_channel import Offline, Online, Open, ReportedState, State, Terminate
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("xfs")]

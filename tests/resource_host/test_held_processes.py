@@ -12,7 +12,7 @@ from real_nodes.hosted_processes import hosted_processes
 
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.sdk.facilities import HoldRefused
-from quorate.wire.holdings import ProcessHandle
+from quorate.wire.handles import ProcessHandle
 
 pytestmark = pytest.mark.root
 

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 from real_nodes.host_under_test import SentinelEnd
 
-from quorate.resource_host.facilities.holdings import RESPONSE_TIMEOUT_S, HandlesClient
-from quorate.wire.holdings import ProcessHandle
+from quorate.resource_host.facilities.handles import RESPONSE_TIMEOUT_S, HandlesClient
+from quorate.wire.handles import ProcessHandle
 
 
 async def test_answer_of_the_sentinel_counts_if_the_host_could_not_read_it_in_time(tmp_path: Path) -> None:

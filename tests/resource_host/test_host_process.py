@@ -25,12 +25,12 @@ from real_nodes.host_under_test import (
 from real_nodes.real_processes import wait_until
 from user_folders import Directories
 
+from quorate.adapters.encryption import new_key, read_keyring_file
 from quorate.adapters.process.output import MAX_LINES
-from quorate.adapters.sealing import new_key, read_keyring_file
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.secret import resource_binding
 from quorate.runtime.clock import boot_time_s
-from quorate.wire.holdings import ProcessHandle
+from quorate.wire.handles import ProcessHandle
 from quorate.wire.host_channel import (
     EXIT_DEADLOCK,
     EXIT_LEASE_EXPIRED,

@@ -12,7 +12,7 @@ from real_nodes.host_under_test import HostUnderTest, SentinelEnd, ServiceEnd, b
 from quorate.adapters.kernel.interfaces import InterfaceAddress, RouteSocket
 from quorate.adapters.kernel.packet_filter import AddressGuard
 from quorate.model.resources.properties import PropertyValue
-from quorate.wire.holdings import AddressHandle
+from quorate.wire.handles import AddressHandle
 from quorate.wire.host_channel import Control, LogRecord, Offline, Online, Open, Prepare, ReportedState, State
 
 __all__ = ["cable"]

@@ -12,8 +12,8 @@ import pytest
 from in_memory.quiet_host import QuietHost
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
 
+from quorate.adapters.encryption import new_key, read_keyring_text
 from quorate.adapters.process.output import OutputWriter
-from quorate.adapters.sealing import new_key, read_keyring_text
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
 from quorate.model.secret import resource_binding
 from quorate.model.secret_rule import is_secret_name

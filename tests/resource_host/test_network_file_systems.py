@@ -16,10 +16,10 @@ from real_nodes.host_under_test import HostUnderTest, ServiceEnd
 
 from quorate.files.mounts import is_mounted_anywhere
 from quorate.model.resources.properties import PropertyValue
-from quorate.node.sentinel.holdings import HandleRegistry
-from quorate.node.sentinel.holdings_server import HandlesServer
+from quorate.node.sentinel.handles import HandleRegistry
+from quorate.node.sentinel.handles_server import HandlesServer
 from quorate.node.sentinel.processes import Children
-from quorate.wire.holdings import NetworkFileSystemHandle
+from quorate.wire.handles import NetworkFileSystemHandle
 from quorate.wire.host_channel import Offline, Online, Open, ReportedState
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("sshfs")]

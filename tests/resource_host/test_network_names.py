@@ -14,7 +14,7 @@ import pytest
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
 from real_nodes.under_watch import until
 
-from quorate.adapters.sealing import new_key, read_keyring_file
+from quorate.adapters.encryption import new_key, read_keyring_file
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
 from quorate.model.secret import resource_binding

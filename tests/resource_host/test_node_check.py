@@ -18,7 +18,7 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
 from quorate.node.service.node_checks import NodeChecks
 from quorate.resources import find_manifest
-from quorate.resources.loading.own_types import types_directory
+from quorate.resources.loading.custom_types import types_directory
 from quorate.runtime.own_programs import python_module
 
 __all__ = ["cable"]

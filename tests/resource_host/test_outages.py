@@ -11,7 +11,7 @@ from in_memory.quiet_host import QuietHost
 from loop_clock import pass_time
 
 from quorate.model.resources.resource_type import Manifest
-from quorate.resource_host.facilities.disk_watch import DiskMonitor
+from quorate.resource_host.facilities.disk_monitor import DiskMonitor
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resource_host.outages import OutageDetector

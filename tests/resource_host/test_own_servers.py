@@ -20,8 +20,8 @@ from own_user import OWN_USER
 
 from quorate.model.resources.resource_type import complete_properties
 from quorate.resources import BUILT_IN, FAMILIES, find_manifest, find_type
+from quorate.resources.daemon_tracker import DaemonTracker
 from quorate.resources.existing_data import require_no_server
-from quorate.resources.own_daemons import DaemonTracker
 from quorate.resources.redis.manifest import Settings
 from quorate.resources.redis.server import server_ports
 from quorate.resources.server_ports import ServerPorts

@@ -21,7 +21,7 @@ from quorate.model.base import replace
 from quorate.model.problems import Refused
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.resources import find_type
-from quorate.resources.loading.own_types import types_directory
+from quorate.resources.loading.custom_types import types_directory
 from quorate.sdk.testing import check_conformance
 from quorate.wire.host_channel import Close, LogRecord, Offline, Online, Open, ReportedState
 

@@ -29,7 +29,7 @@ from servers.postgresql_programs import PROGRAMS, programs_of
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import Lag
-from quorate.resources.postgresql import changes, copies, lag, slots
+from quorate.resources.postgresql import lag, rebuild, reconfiguration, slots
 from quorate.resources.postgresql.disk_check import CHECK_SCRIPT
 from quorate.resources.postgresql.resource import Postgresql
 from quorate.resources.postgresql.server import DEFAULT_SOCKET_DIRECTORY
@@ -229,7 +229,7 @@ async def test_new_minor_version_is_pending_until_the_restart(
     for program in PROGRAMS.iterdir():
         (directory / program.name).symlink_to(program)
     change(first, program_folder=str(directory))
-    monkeypatch.setattr(changes, "POLL_INTERVAL_S", 0.0)
+    monkeypatch.setattr(reconfiguration, "POLL_INTERVAL_S", 0.0)
     await first.create()
     await replicas.promote(1, 1)
     await ask_as_host(first)
@@ -238,7 +238,7 @@ async def test_new_minor_version_is_pending_until_the_restart(
     (directory / "postgres").write_text(f'#!/bin/sh\nexec {PROGRAMS}/postgres "$@"\n')
     (directory / "postgres").chmod(0o755)
     await ask_as_host(first)
-    assert first.details().pending == (changes.NEW_BINARIES,)
+    assert first.details().pending == (reconfiguration.NEW_BINARIES,)
     await first.offline()
     await first.online()
     await ask_as_host(first)
@@ -340,7 +340,7 @@ async def test_copies_use_the_directory_for_the_log_and_their_failures_spare_the
     assert (await checkpoints(), os.listdir(log)) == (before, ["of somebody"])  # noqa: PTH208 - only names
     shutil.rmtree(log)
 
-    monkeypatch.setattr(copies, "MIN_BACKOFF_S", 3600.0)
+    monkeypatch.setattr(rebuild, "MIN_BACKOFF_S", 3600.0)
     (replicas.directory / "n1/unreadable").touch(0o000)
     seen = set[str]()
     for _ in range(3):

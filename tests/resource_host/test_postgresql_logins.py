@@ -33,7 +33,7 @@ from real_nodes.postgresql_replicas import (
 
 from quorate.adapters import pki
 from quorate.resources.postgresql.configuration import ReplicationConfig, replication_values
-from quorate.resources.postgresql.folders import RUN_DIRECTORY
+from quorate.resources.postgresql.directories import RUN_DIRECTORY
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.session import QueryFailed, Session
 from quorate.resources.postgresql.tls import HBA_METHODS, AuthMethod, Login

@@ -20,13 +20,13 @@ from servers.postgresql_programs import DEFAULTS
 from quorate.model.base import replace
 from quorate.model.resources.database_jobs import DatabaseJob, DatabaseJobRequest, RestoreTarget
 from quorate.model.resources.replication import BackupTimes
+from quorate.resources.postgresql.backups.adoption import Origin
 from quorate.resources.postgresql.backups.backups import ARCHIVER_QUERY, Backups, is_verification_due
 from quorate.resources.postgresql.backups.catalog import parse_catalog, parse_history
-from quorate.resources.postgresql.backups.keeper import due_backup_type
-from quorate.resources.postgresql.backups.other_data import Origin
+from quorate.resources.postgresql.backups.maintenance import due_backup_type
 from quorate.resources.postgresql.backups.record import BackupRecord
 from quorate.resources.postgresql.backups.writer import Writer, last_timeline, repository_access
-from quorate.resources.postgresql.folders import Directories
+from quorate.resources.postgresql.directories import Directories
 from quorate.resources.postgresql.server import Server
 from quorate.resources.postgresql.session import Row
 from quorate.runtime.overriding import override

@@ -27,7 +27,7 @@ from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state
-from quorate.resources.postgresql import folders
+from quorate.resources.postgresql import directories
 from quorate.resources.redis import access
 from quorate.resources.redis.resource import Redis
 from quorate.resources.redis.state import RedisState, infer_lost_state
@@ -127,7 +127,9 @@ async def test_primary_that_stops_normally_leaves_everything_to_its_replicas(
 def test_machine_that_leaves_the_cluster_keeps_no_keys_of_replicas(tmp_path: Path) -> None:
     file_paths = FilePaths(tmp_path)
     file_paths.state.mkdir(parents=True)
-    keys = [tmp_path / directory.relative_to("/") / "id" for directory in (access.RUN_DIRECTORY, folders.RUN_DIRECTORY)]
+    keys = [
+        tmp_path / directory.relative_to("/") / "id" for directory in (access.RUN_DIRECTORY, directories.RUN_DIRECTORY)
+    ]
     for folder in keys:
         folder.mkdir(parents=True)
     archive_state(file_paths, "evicted")

@@ -31,7 +31,7 @@ from real_nodes.redis_replicas import (
 )
 
 from quorate.resource_host.facilities.authority import DerivedCa
-from quorate.resources.redis import changeover
+from quorate.resources.redis import tls_migration
 from quorate.resources.redis.resource import Redis
 from quorate.resources.redis.server import NO_TLS, SECURED_MARKER
 from quorate.sdk.memory import MemoryContext, MemoryProcesses, World
@@ -286,7 +286,7 @@ async def test_replicas_of_release_2_change_over_one_by_one_and_never_go_back(
             await ask(3, "REPLICAOF", at(2).address, str(PORT))
             for node in (1, 3):
                 await arrives(2, node, first, second)
-            monkeypatch.setattr(changeover, "GRACE_PERIOD_S", 0.0)
+            monkeypatch.setattr(tls_migration, "GRACE_PERIOD_S", 0.0)
             await order_of(second)
             assert (first.problem(), "not encrypted" in second.problem()) == ("", True)
         await third.stand_by(at(2))

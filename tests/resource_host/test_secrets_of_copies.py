@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.secret import resource_binding
-from quorate.resource_host.known_secrets import SecretRegistry
+from quorate.resource_host.secret_registry import SecretRegistry
 
 
 def test_secret_of_a_copy_is_hidden_under_the_id_that_its_type_knows() -> None:

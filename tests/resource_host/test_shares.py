@@ -20,15 +20,15 @@ import pytest
 from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online, processes_with
 from real_nodes.under_watch import until
 
+from quorate.adapters.encryption import new_key, read_keyring_file
 from quorate.adapters.process.proc import stat_fields
-from quorate.adapters.sealing import new_key, read_keyring_file
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import check_properties, complete_properties
 from quorate.model.secret import resource_binding
 from quorate.resources.storage import nfs_share, samba_share
+from quorate.resources.storage.file_share import RUN_DIRECTORY, FileShare
 from quorate.resources.storage.nfs_share import NfsShare
 from quorate.resources.storage.samba_share import SambaShare
-from quorate.resources.storage.shared_folder import RUN_DIRECTORY, FileShare
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.resource_type import CannotComeOnlineHere
 from quorate.wire.host_channel import Offline, Online, Open, ReportedState

@@ -15,7 +15,7 @@ from quorate.model.resources.resource_type import complete_properties
 from quorate.resource_host.facilities.program_http import serve_request
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
-from quorate.resource_host.program_answers import ProgramApi
+from quorate.resource_host.program_api import ProgramApi
 from quorate.resources.generic_application import GenericApplication
 from quorate.sdk.application import Cluster
 from quorate.wire.host_channel import OfflineReason, Open, ReportedState

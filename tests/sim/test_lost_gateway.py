@@ -9,7 +9,7 @@ from simulator.options import Options
 from simulator.run import judge
 from simulator.world import World
 
-from quorate.core import check_judge
+from quorate.core import check_evaluator
 from quorate.core.failover import failed_check
 from quorate.model.checks import CheckState
 
@@ -55,12 +55,12 @@ def test_groups_move_for_nothing_without_a_new_try_on_the_target(monkeypatch: py
 
 
 def test_groups_move_for_nothing_if_a_recovering_node_counts_as_failed(monkeypatch: pytest.MonkeyPatch) -> None:
-    right = check_judge.CheckEvaluator._state
+    right = check_evaluator.CheckEvaluator._state
 
-    def broken(judge: check_judge.CheckEvaluator, now_s: float) -> CheckState | None:
+    def broken(judge: check_evaluator.CheckEvaluator, now_s: float) -> CheckState | None:
         return "failed" if (state := right(judge, now_s)) == "recovering" else state
 
-    monkeypatch.setattr(check_judge.CheckEvaluator, "_state", broken)
+    monkeypatch.setattr(check_evaluator.CheckEvaluator, "_state", broken)
     assert any(map(moves_after_common_loss, range(5)))
 
 

@@ -13,7 +13,7 @@ SOURCE = Path(__file__).parents[2] / "src/quorate"
 ALLOWED = {
     "runtime/process_setup.py": "it chooses the environments",
     "node/sentinel/next_program.py": "the sentinel replaces its own program",
-    "node/validation/conversation.py": "it runs ssh for a person",
+    "node/validation/session.py": "it runs ssh for a person",
     **dict.fromkeys(("cli/", "start.py", "lab/", "demo/"), "a person runs it"),
 }
 STARTS = re.compile(r"subprocess\.(run|call|check_\w+|Popen)|asyncio\.create_subprocess_\w+|os\.(exec|spawn)[lv]p?")
@@ -21,11 +21,11 @@ CHANGES = re.compile(r'preexec_fn|os\.(nice|setpriority|set\w*uid)\(|--reuid|/oo
 MAY_CHANGE = {
     "runtime/process_setup.py": "it chooses identity and priority",
     "demo/": "a person runs it",
-    **dict.fromkeys(("adapters/process/", "resources/postgresql/trial.py"), "the properties of a resource choose"),
+    **dict.fromkeys(("adapters/process/", "resources/postgresql/validation.py"), "the properties of a resource choose"),
     **dict.fromkeys(
         (
             "node/hardening.py",
-            "node/sentinel/process_rights.py",
+            "node/sentinel/privileges.py",
             "resource_host/node_check.py",
             "resources/probe_server.py",
         ),

@@ -14,12 +14,12 @@ import quorate.schema
 from quorate.core.authority.timings import PROFILES
 from quorate.model.base import Value
 from quorate.model.drills import DrillState
+from quorate.model.formatting import readable
 from quorate.model.incident import IncidentOutcome
 from quorate.model.resources.workload import GroupState, ShownResourceState
-from quorate.model.shown_text import readable
 from quorate.model.topology import InterfaceState, NetworkState
 from quorate.node.config.settings import RANGES, Settings
-from quorate.node.sentinel.processor_groups import NODE_WEIGHT
+from quorate.node.sentinel.node_cgroups import NODE_WEIGHT
 from quorate.runtime.own_programs import RESTART_STATUS
 from quorate.runtime.process_setup import NICE, OOM_SCORE_ADJ
 from quorate.schema.checks import ShownCheckState

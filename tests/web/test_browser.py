@@ -35,7 +35,7 @@ from quorate.model.versions import Software
 from quorate.output.actions import ACTIONS
 from quorate.schema.fencing import NewFenceDevice
 from quorate.web.app import Console
-from quorate.web.service import DaemonClient
+from quorate.web.daemon_client import DaemonClient
 
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.slow, pytest.mark.needs("chromium")]
 

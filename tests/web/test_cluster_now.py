@@ -18,10 +18,10 @@ from quorate.control.groups.group import delete_group, start_group, stop_group
 from quorate.model import keys
 from quorate.schema.objects import ClusterStatus, WhoAmI
 from quorate.web.budgets import MAX_CHARGE_S, ViewBudgets
-from quorate.web.cluster_now import StatusCache
+from quorate.web.daemon_client import DaemonClient
 from quorate.web.live import LiveUpdates
-from quorate.web.service import DaemonClient
-from quorate.web.views import ViewCache
+from quorate.web.status_cache import StatusCache
+from quorate.web.view_cache import ViewCache
 
 SESSION = "a session"
 

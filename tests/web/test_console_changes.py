@@ -15,7 +15,7 @@ from in_memory.node_in_memory import NodeInMemory, node_spec
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.control.cluster.alert_receivers import create_receiver
-from quorate.control.execution.list_part import PageRequest
+from quorate.control.execution.pagination import PageRequest
 from quorate.control.execution.secret_values import decrypt_secrets
 from quorate.control.groups.group import start_group
 from quorate.control.history.past_changes import list_history
@@ -30,7 +30,7 @@ from quorate.node.config.paths import FilePaths
 from quorate.output.service_templates import TEMPLATES, resources_of
 from quorate.schema.alerts import NewAlertReceiver
 from quorate.schema.tokens import TokenRequest
-from quorate.web.signing_in import COOKIE
+from quorate.web.sign_in_pages import COOKIE
 
 __all__ = ["browser"]
 

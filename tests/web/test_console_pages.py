@@ -9,7 +9,7 @@ from in_memory.commands_run import make_group, make_resource, run
 from in_memory.console_browser import OWN, PASSWORD, Browser, add_past, browser
 from in_memory.lossy_networks import add_networks
 
-from quorate.control.execution.list_part import PageRequest
+from quorate.control.execution.pagination import PageRequest
 from quorate.control.groups.group import start_group
 from quorate.control.groups.resource_definition import change_resource
 from quorate.control.history.past_changes import list_history
@@ -37,7 +37,7 @@ from quorate.model.resources.workload import GroupSpec, ResourceStatus
 from quorate.output.render import plain_lines
 from quorate.output.views import page_of
 from quorate.schema.resources import ResourceChange
-from quorate.web.pages.long_lists import MAX_ROWS
+from quorate.web.pages.pagination import MAX_ROWS
 
 __all__ = ["browser"]
 PAGES = (

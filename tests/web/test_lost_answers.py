@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from quorate.schema.objects import WhoAmI
-from quorate.web.service import DaemonClient, RequestFailed
+from quorate.web.daemon_client import DaemonClient, RequestFailed
 
 MOVE = ("a session", "POST", "/v1/groups/web/move")
 

@@ -13,7 +13,7 @@ from quorate.adapters.kernel import arp, ndp
 from quorate.adapters.kernel import packet_filter_rules as rules
 from quorate.runtime import netlink
 from quorate.runtime.clock import boot_time_s
-from quorate.wire import holdings, host_channel
+from quorate.wire import handles, host_channel
 from quorate.wire.lease_page import NO_LEASE, BadLeasePage, LeaseReader, LeaseWriter, incarnation_hash
 
 COMMANDS: list[host_channel.Command] = [
@@ -64,18 +64,18 @@ def test_bytes_that_are_no_host_command_are_refused(data: bytes) -> None:
 
 
 def test_holdings_messages_are_read_as_sent_and_invalid_lines_are_refused() -> None:
-    messages: list[holdings.HoldingMessage] = [
-        holdings.Register(1, "shared", "r", holdings.ProcessHandle(12, 34)),
-        holdings.Release(2, "shared", "r", holdings.AddressHandle(2, "192.0.2.1", 24)),
-        holdings.Answer(2, granted=False, detail="no lease"),
+    messages: list[handles.HoldingMessage] = [
+        handles.Register(1, "shared", "r", handles.ProcessHandle(12, 34)),
+        handles.Release(2, "shared", "r", handles.AddressHandle(2, "192.0.2.1", 24)),
+        handles.Answer(2, granted=False, detail="no lease"),
     ]
-    splitter = holdings.LineSplitter()
-    stream = b"".join(holdings.encode(message) for message in messages)
+    splitter = handles.LineSplitter()
+    stream = b"".join(handles.encode(message) for message in messages)
     assert [found for byte in stream for found in splitter.feed(bytes([byte]))] == messages
     for line in (b"x", b"{}", b'{"op":"register","request_id":1,"host":"h","resource_id":"r","holding":{"kind":"x"}}'):
-        with pytest.raises(holdings.BadHandleMessage):
-            holdings.decode(line)
-    with pytest.raises(holdings.BadHandleMessage):
+        with pytest.raises(handles.BadHandleMessage):
+            handles.decode(line)
+    with pytest.raises(handles.BadHandleMessage):
         splitter.feed(b"x" * 5000)
 
 

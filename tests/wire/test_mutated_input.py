@@ -26,7 +26,7 @@ from in_memory.node_in_memory import cluster_spec, node_spec
 from in_soak import SEED, first
 
 from quorate.adapters import pki
-from quorate.adapters.etcd import log_end, messages, peers, protobuf
+from quorate.adapters.etcd import messages, peers, protobuf, wal
 from quorate.adapters.kernel import arp, ndp
 from quorate.adapters.quorum_storage import claim_block
 from quorate.adapters.scsi import commands as scsi
@@ -59,12 +59,12 @@ from quorate.runtime import netlink
 from quorate.wire import (
     backup_archive,
     file_tree,
+    handles,
     heartbeat,
-    holdings,
     host_channel,
     probe_permit,
     quorum_channel,
-    seen_logs,  # fmt: skip
+    seen_logs,
 )
 from quorate.wire import sentinel_channel as channel
 from quorate.wire.join_token import BadToken, JoinToken, decode_token, encode_token
@@ -133,7 +133,7 @@ def read_log(data: bytes) -> None:
     with tempfile.TemporaryDirectory() as directory:
         (Path(directory) / "member/wal").mkdir(parents=True)
         (Path(directory) / "member/wal/0.wal").write_bytes(data)
-        log_end.read_wal_end(Path(directory))
+        wal.read_wal_end(Path(directory))
 
 
 def log_record(kind: int, data: bytes) -> bytes:
@@ -155,7 +155,7 @@ SENDER: Final = Peer(2, "2.a")
 BEAT: Final = Heartbeat(SENDER, 3, 1.5, 4, up=True, heard=(1, 3), mutual=(1,), log=MemberLog("b", 9), log_in_use=True)
 CLAIM: Final = claim_block.encode(Claim("c", 1, "s", 3, Progress(1, 2)), yielded=False)
 TREE: Final = FileTree(entries=())
-HELD: Final = holdings.Register(1, "h", "r", holdings.ProcessHandle(1, 2))
+HELD: Final = handles.Register(1, "h", "r", handles.ProcessHandle(1, 2))
 ORDER: Final = quorum_channel.StorageOrder(
     mode="hold", kind="directory", path="/q", cluster="c", node=1, profile="fast", member="a1", may_create=False,
     known=True, argv=("etcd",),
@@ -199,9 +199,9 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
         lambda data: decode(data, quorum_channel.StorageOrder), (quorum_channel.encode(ORDER),), (CorruptData,)
     ),
     "holding": Parser(
-        holdings.decode,
-        (holdings.encode(HELD),),
-        (holdings.BadHandleMessage,),
+        handles.decode,
+        (handles.encode(HELD),),
+        (handles.BadHandleMessage,),
     ),
     "join token": Parser(lambda data: decode_token(token(data)), (token_body(),), (BadToken,)),
     "join token as typed": Parser(
@@ -257,7 +257,7 @@ PARSERS: Final = file_and_request_parsers.PARSERS | {
     "log of a member": Parser(
         read_log,
         (log_record(1, b"\x08\x07") + log_record(2, b"\x10\x01\x18\x09"),),
-        (log_end.UnreadableWal,),
+        (wal.UnreadableWal,),
         1 << 20,
         effort=20,
     ),

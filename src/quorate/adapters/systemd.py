@@ -11,10 +11,10 @@ import re
 from pathlib import Path
 from typing import Final
 
-from quorate.files.control_groups import cgroup_directory, kill_processes_in
+from quorate.files.cgroups import cgroup_directory, kill_processes_in
 from quorate.model.base import LocalValue
-from quorate.model.resources import unit_forms
-from quorate.model.resources.unit_forms import UnitAnalysis
+from quorate.model.resources import unit_analysis
+from quorate.model.resources.unit_analysis import UnitAnalysis
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.process_setup import tool_environment
 
@@ -110,10 +110,10 @@ async def unit_status(unit: str) -> UnitStatus:
 
 async def inspect_unit(unit: str) -> tuple[UnitStatus, UnitAnalysis]:
     """Return a unit's state and its configuration, including related units. Raises SystemdFailed."""
-    known = {unit: await show(unit, *_STATE, *unit_forms.PROPERTIES)}
-    while missing := set().union(*map(unit_forms.related_units, known.values())) - known.keys():
-        known |= {other: await show(other, *unit_forms.PROPERTIES) for other in missing}
-    return _status(unit, known[unit]), unit_forms.analyze_unit(unit, known)
+    known = {unit: await show(unit, *_STATE, *unit_analysis.PROPERTIES)}
+    while missing := set().union(*map(unit_analysis.related_units, known.values())) - known.keys():
+        known |= {other: await show(other, *unit_analysis.PROPERTIES) for other in missing}
+    return _status(unit, known[unit]), unit_analysis.analyze_unit(unit, known)
 
 
 def _status(unit: str, found: dict[str, str]) -> UnitStatus:

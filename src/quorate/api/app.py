@@ -17,7 +17,6 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import PlainTextResponse, Response, StreamingResponse
 from starlette.types import Receive, Scope, Send
 
-from quorate.api.browsers import require_same_origin
 from quorate.api.call import ONE_CHANGE, Call, NoInput, QueryNode
 from quorate.api.caller_limits import CallerLimits, CancelOnDisconnect
 from quorate.api.forwarding import Forwarder, forwarded_caller
@@ -38,6 +37,7 @@ from quorate.api.routes import (
     SIGN_IN_PATH,
     Route,
 )
+from quorate.api.same_origin import require_same_origin
 from quorate.api.sign_in import SessionManager
 from quorate.api.stream import change_stream, event_stream
 from quorate.api.text_views import accepted_width, check_length, render_text

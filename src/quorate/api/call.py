@@ -19,11 +19,11 @@ from quorate.control.execution.executor import (
     new_change_context,
     start_change,
 )
-from quorate.control.execution.list_part import PageRequest
+from quorate.control.execution.idempotency import check_new_change_id, find_committed_change, is_recent
 from quorate.control.execution.lookup import parse_uint
 from quorate.control.execution.names import unknown_name
+from quorate.control.execution.pagination import PageRequest
 from quorate.control.execution.read_context import ReadContext, run_in_thread
-from quorate.control.execution.repeated import check_new_change_id, find_committed_change, is_recent
 from quorate.control.execution.steady_start import wait_for_new_checks, wait_until_steady
 from quorate.control.execution.wait import Condition, Outcome, wait_for
 from quorate.control.execution.worker_context import worker_of

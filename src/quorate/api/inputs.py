@@ -14,9 +14,9 @@ from typing import Any, Final, NamedTuple, TypeVar
 
 import msgspec
 
-from quorate.control.execution.list_part import MAX_PAGE_SIZE
 from quorate.control.execution.lookup import parse_uint
 from quorate.control.execution.names import unknown_input
+from quorate.control.execution.pagination import MAX_PAGE_SIZE
 from quorate.model.base import DECODING_ERRORS, Value, prepare_type
 from quorate.model.problems import Problem, Refused, error, limited_problems, quoted
 

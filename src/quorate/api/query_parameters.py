@@ -9,8 +9,8 @@ from collections.abc import Collection, Mapping
 from typing import Any, Final
 
 from quorate.api.inputs import read_flag, read_limit, read_seconds
-from quorate.control.execution.list_part import MAX_PAGE_SIZE
 from quorate.control.execution.names import unknown_input
+from quorate.control.execution.pagination import MAX_PAGE_SIZE
 from quorate.control.history.past_changes import DEFAULT_PAGE_SIZE
 from quorate.control.queries.availability import MONTH_PATTERN
 from quorate.model.base import LocalValue, field

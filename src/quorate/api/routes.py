@@ -18,7 +18,6 @@ from quorate.api.call import (
 )
 from quorate.api.handlers import (
     backup_handlers,
-    can_run_handlers,
     cluster_handlers,
     configuration_handlers,
     database_handlers,
@@ -28,11 +27,12 @@ from quorate.api.handlers import (
     node_handlers,
     object_handlers,
     path_handlers,
+    preflight_handlers,
     support_handlers,
     user_handlers,
     validation_handlers,
 )
-from quorate.api.handlers.several_changes import batch_handler
+from quorate.api.handlers.batch_handlers import batch_handler
 from quorate.api.inputs import read_flag
 from quorate.control.cluster import (
     alert_receivers,
@@ -69,7 +69,7 @@ from quorate.control.nodes import drills, join_tokens, operations, rebuild_membe
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.nodes import properties as node_properties
 from quorate.control.nodes.quarantine import clear_quarantine
-from quorate.control.queries import explain, forecast, incidents, job_runs, objects, places, quorum, status
+from quorate.control.queries import candidate_nodes, explain, forecast, incidents, job_runs, objects, quorum, status
 from quorate.control.queries import networks as network_views
 from quorate.model.base import LocalValue, Value
 from quorate.schema.changes import ChangeResponse
@@ -320,7 +320,7 @@ _SINGLE_ROUTES: Final = (
     # Not GET: clients retry a GET if the response is lost, which would send the message twice.
     Route("POST", "/v1/alert-receivers/{name}/test", Role.OPERATOR, support_handlers.check_receiver),
     _read_route("/v1/groups", paged_handler(objects.list_groups), *PAGE_PARAMETERS),
-    _read_route("/v1/places", threaded_handler(places.list_candidate_nodes)),
+    _read_route("/v1/places", threaded_handler(candidate_nodes.list_candidate_nodes)),
     _administrator_route("POST", "/v1/groups", command_handler(group.create_group)),
     _read_route("/v1/groups/{name}", object_handlers.show_group, "all"),
     _administrator_route("PATCH", "/v1/groups/{name}", command_handler(group.change_group)),
@@ -379,9 +379,9 @@ _SINGLE_ROUTES: Final = (
         ),
     ),
     # An administrator can already run any program on every node, so these checks reveal nothing new.
-    Route("POST", "/v1/can-run", Role.ADMINISTRATOR, can_run_handlers.can_run),
+    Route("POST", "/v1/can-run", Role.ADMINISTRATOR, preflight_handlers.can_run),
     Route(
-        "POST", "/v1/nodes/{name}/can-run", Role.ADMINISTRATOR, can_run_handlers.node_can_run, runs_on_named_node=True
+        "POST", "/v1/nodes/{name}/can-run", Role.ADMINISTRATOR, preflight_handlers.node_can_run, runs_on_named_node=True
     ),
     _administrator_route("POST", "/v1/resources", group_handlers.create_resource, "ignore_agent"),
     Route("GET", "/v1/resources/{name}/log", Role.OPERATOR, support_handlers.resource_log, ("limit", "after")),

@@ -24,7 +24,7 @@ from quorate.control.execution.credentials import password_credential, valid_cre
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused, execute, new_change_context
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.line_limit import LogRateLimiter
+from quorate.model.log_rate_limit import LogRateLimiter
 from quorate.model.problems import Refused, error
 from quorate.model.records import Put, guard
 from quorate.model.sessions import ConsoleSession, Password

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
-from quorate.adapters.profiles import CONTEXT_ENVIRONMENT
+from quorate.adapters.contexts import CONTEXT_ENVIRONMENT
 from quorate.core.validation.proposal import ClusterProposal
 from quorate.model.base import CorruptData, LocalValue, decode
 from quorate.model.problems import Problem, error

@@ -86,9 +86,9 @@ async def measure(
     from quorate.model.base import replace
     from quorate.node.config.paths import FilePaths
     from quorate.node.config.settings import load
-    from quorate.node.validation.answering import examine_machine
-    from quorate.node.validation.asking import measure_machines
-    from quorate.node.validation.conversation import open_command_session
+    from quorate.node.validation.initiator import measure_machines
+    from quorate.node.validation.responder import examine_machine
+    from quorate.node.validation.session import open_command_session
 
     file_paths = FilePaths.from_environment()
     if not hosts:

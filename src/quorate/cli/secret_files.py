@@ -91,7 +91,7 @@ def pass_phrase_options(function: Callable[..., None]) -> Callable[..., None]:
 
 def key_of_backup(path: str | None, form: ScryptParameters, *, ask: bool, new: bool = False) -> str:
     """Return the key that is made from the passphrase of a backup, or "" without a passphrase. Raise Refused."""
-    from quorate.adapters.sealing import pass_phrase_key
+    from quorate.adapters.encryption import pass_phrase_key
     from quorate.model.problems import Refused, error
     from quorate.ports.secret_keys import CannotDecrypt
 

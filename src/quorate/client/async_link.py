@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator
 
-from quorate.client.answers import Response, raise_problems
 from quorate.client.endpoints import Endpoint
 from quorate.client.links import LineSplitter, Request, as_link_lost, transport_options
+from quorate.client.responses import Response, raise_problems
 from quorate.runtime.http_clients import HttpClient
 
 

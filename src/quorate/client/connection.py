@@ -14,11 +14,11 @@ from collections.abc import AsyncGenerator, Callable, Collection, Iterable, Mapp
 from contextlib import aclosing, asynccontextmanager
 from typing import Final, TypeVar
 
-from quorate.client.answers import Response, decode_response, raise_problems
 from quorate.client.endpoints import Endpoint, endpoints_of, no_connection
 from quorate.client.errors import CallFailed, NoConnection, OutcomeUnknown, Unavailable
 from quorate.client.links import Link, LinkLost, Request
 from quorate.client.renewal import renew_context
+from quorate.client.responses import Response, decode_response, raise_problems
 from quorate.model.base import CorruptData, MutableState, Value, decode, encode, field
 from quorate.model.change_id import RANDOM_BYTES, create_change_id
 from quorate.model.problems import Problem, error

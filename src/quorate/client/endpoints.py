@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote, urlsplit
 
-from quorate.adapters.profiles import CONTEXT_ENVIRONMENT, ClientContext, contexts_directory, load_contexts
+from quorate.adapters.contexts import CONTEXT_ENVIRONMENT, ClientContext, contexts_directory, load_contexts
 from quorate.certificates import TIME_FORMAT, parse_certificate
 from quorate.client.errors import NoConnection
 from quorate.model.base import LocalValue

@@ -12,9 +12,9 @@ import time
 from collections.abc import AsyncGenerator, Iterator, Mapping
 from typing import Any, Final, Protocol
 
-from quorate.client.answers import Response, raise_problems
 from quorate.client.endpoints import Endpoint
 from quorate.client.errors import UNKNOWN_KEY
+from quorate.client.responses import Response, raise_problems
 from quorate.model.base import LocalValue
 from quorate.runtime.direct_http import DirectHttpClient
 from quorate.runtime.http_requests import HttpRequest, NoResponse

@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
 from typing import Final
 
-from quorate.adapters.profiles import ClientContext, write_context
+from quorate.adapters.contexts import ClientContext, write_context
 from quorate.client.endpoints import Endpoint
 from quorate.model.base import CorruptData, Value, decode, replace
 from quorate.schema.objects import WhoAmI

@@ -31,7 +31,7 @@ from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER, Forced
 from quorate.model.quorum.store_member import MemberStatus
 from quorate.model.quorum.witness_host import EnrolledWitness
 from quorate.model.records import KeyValue, Position, WatchEvent
-from quorate.model.resources.copies import (
+from quorate.model.resources.clones import (
     AT,
     instance_group,
     instance_id,

@@ -24,10 +24,10 @@ from quorate.model import keys
 from quorate.model.availability import NOT_COUNTED
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.drills import ACTIVE, Drill, DrilledGroup, DrillState
+from quorate.model.formatting import pluralize, seconds
 from quorate.model.nodes import NodeIntent
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.configuration import QUORUM_VOTER
-from quorate.model.shown_text import pluralize, seconds
 
 DRILL_TIMEOUT_S: Final = 240.0
 """A drill has failed if the cluster has not recovered after this many seconds."""

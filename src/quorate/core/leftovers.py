@@ -10,7 +10,7 @@ from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.core.unit_control import why_stop_is_needed
 from quorate.model.resources.agents import is_agent
-from quorate.model.resources.copies import instance_id, stored_id
+from quorate.model.resources.clones import instance_id, stored_id
 from quorate.model.resources.workload import ResourceSpec, should_be_online
 
 DISK_TYPES: Final = frozenset({"file_system", "lvm_volume_group", "replicated_disk"})

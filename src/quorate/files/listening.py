@@ -13,8 +13,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from quorate.files.control_groups import cgroup_of
-from quorate.model.shown_text import printable_text
+from quorate.files.cgroups import cgroup_of
+from quorate.model.formatting import printable_text
 
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 

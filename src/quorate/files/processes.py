@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 from typing import Final
 
-from quorate.files.control_groups import SANDBOX_PREFIX, cgroup_of
+from quorate.files.cgroups import SANDBOX_PREFIX, cgroup_of
 
 _EXITING: Final = 4
 _KERNEL_THREAD: Final = 0x200000

@@ -19,7 +19,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
-from quorate.files.control_groups import cgroup_directory, kill_processes_in
+from quorate.files.cgroups import cgroup_directory, kill_processes_in
 from quorate.files.paths import create_directory, locate_file, write_file
 from quorate.runtime.process_setup import tool_environment
 from quorate.runtime.shell_scripts import read_script, shell_command

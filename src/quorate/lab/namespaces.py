@@ -1,6 +1,6 @@
 """The lab backend for root: every machine has its own namespaces and cgroup.
 
-A machine is a cgroup with an init process in it (`lab.first_process`). To run a command on a machine, a shell first
+A machine is a cgroup with an init process in it (`lab.init_process`). To run a command on a machine, a shell first
 joins the cgroup and then enters the namespaces. So every lab process is in a cgroup that the ledger lists, whenever the
 lab is interrupted.
 """
@@ -15,7 +15,8 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
-from quorate.lab import cgroup, first_process, machine_disk, systemd_machine
+from quorate.lab import cgroup, machine_disk, systemd_machine
+from quorate.lab import init_process as first_process
 from quorate.lab.backends import SharedKernelBackend, base_environment, is_stopped, send_signal
 from quorate.lab.commands import ExecutionTarget
 from quorate.lab.ledger import Ledger, Process
@@ -58,7 +59,7 @@ class Namespaces(SharedKernelBackend):
         directory = self._directory / machine.name
         directory.mkdir(exist_ok=True)
         argv = python_module(
-            "quorate.lab.first_process", machine.name, str(directory), str(self._directory / LEDGER_FILE)
+            "quorate.lab.init_process", machine.name, str(directory), str(self._directory / LEDGER_FILE)
         )
         if systemd:
             argv += ("--systemd", *([f"systemd.mask={systemd_machine.UNIT}"] if bare else []))

@@ -17,7 +17,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.profiles import ClientContext, safe_file_name, write_context
+from quorate.adapters.contexts import ClientContext, safe_file_name, write_context
 from quorate.client.endpoints import DEFAULT_PORT
 from quorate.lab import backends, qemu, systemd_machine
 from quorate.lab.backends import error_text, role_of

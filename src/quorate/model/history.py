@@ -1,6 +1,6 @@
 """How the history stores the old and new values of each change.
 
-They are stored beside the change's audit record (decision 0072), for specs only (`control.execution.specifications`),
+They are stored beside the change's audit record (decision 0072), for specs only (`control.execution.specs`),
 as plain JSON objects without defaults. A large record is compressed, because it is part of the change's size-limited
 transaction.
 """

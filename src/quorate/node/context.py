@@ -24,7 +24,7 @@ from quorate.model.quorum.configuration import QuorumSpec
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
-from quorate.node.replica_file import SavedClusterFile
+from quorate.node.saved_cluster_file import SavedClusterFile
 from quorate.ports.store import Store
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import Supervisor

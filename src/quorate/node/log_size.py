@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Final
 
-from quorate.files.growing_logs import MAX_LOG_BYTES, limit_log_size
+from quorate.files.log_rotation import MAX_LOG_BYTES, limit_log_size
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 
 CHECK_INTERVAL_S: Final = 1.0

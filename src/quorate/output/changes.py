@@ -6,7 +6,7 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.model.enrolment import AuditRecord
-from quorate.model.shown_text import readable
+from quorate.model.formatting import readable
 from quorate.output.incidents import headline, outcome
 from quorate.output.times import Clock
 from quorate.schema.history import PastChange, PastChanges

@@ -6,7 +6,7 @@ from collections import Counter
 from typing import Final
 
 from quorate.model.amounts import format_amount
-from quorate.model.shown_text import pluralize
+from quorate.model.formatting import pluralize
 from quorate.output.page import Page, Section, Table
 from quorate.output.times import plain_time
 from quorate.schema.checks import CheckList, CheckView

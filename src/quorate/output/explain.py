@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from quorate.model.base import replace
-from quorate.model.shown_text import join_names, readable
-from quorate.output.copies import instances_section
+from quorate.model.formatting import join_names, readable
+from quorate.output.instances import instances_section
 from quorate.output.page import Page, Section, Table
 from quorate.output.replicas import replicas_section
 from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from quorate.model.base import LocalValue, field
-from quorate.model.shown_text import pluralize
+from quorate.model.formatting import pluralize
 
 
 class Table(LocalValue):

@@ -7,15 +7,15 @@ from typing import Any, Final, TypeVar
 
 from quorate.model.amounts import format_amount
 from quorate.model.base import Value
+from quorate.model.formatting import pluralize, readable, seconds, times
 from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import LIGHT_KINDS
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.shown_text import pluralize, readable, seconds, times
 from quorate.output.alerts import alert_test_page, alerts_page, receiver_page, receivers_page
-from quorate.output.copies import instances_section, location_text
 from quorate.output.explain import group_page, node_page, resource_page
 from quorate.output.forecast import forecast_page, preview_page
 from quorate.output.incidents import incident_list_page, incident_page
+from quorate.output.instances import instances_section, location_text
 from quorate.output.networks import interface_page, interface_table, matrix_page, network_page, network_table
 from quorate.output.page import Page, Section, Table, truncation_note
 from quorate.output.property_value import value_text

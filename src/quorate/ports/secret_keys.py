@@ -1,6 +1,6 @@
 """The port for the keys that encrypt secret values (decision 0146).
 
-`adapters.sealing.Keyring` implements it with a node's key file, and with the passphrase of a backup.
+`adapters.encryption.Keyring` implements it with a node's key file, and with the passphrase of a backup.
 """
 
 from __future__ import annotations

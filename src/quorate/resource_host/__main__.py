@@ -14,8 +14,8 @@ from pathlib import Path
 
 from quorate.adapters.process.capabilities import NEVER_NEEDED
 from quorate.adapters.process.kernel import drop_capabilities
+from quorate.resource_host.pausable_loop import PausableLoop
 from quorate.resource_host.runner import Runner
-from quorate.resource_host.running_loop import PausableLoop
 from quorate.resource_host.settings import HostSettings
 from quorate.wire.host_channel import EXIT_USAGE
 from quorate.wire.lease_page import BadLeasePage

@@ -11,14 +11,14 @@ from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Final
 
-from quorate.resource_host.facilities.holdings import HandlesClient
-from quorate.resource_host.facilities.start_notes import AgentAction, StartMarker, StartMarkers
+from quorate.resource_host.facilities.handles import HandlesClient
+from quorate.resource_host.facilities.start_markers import AgentAction, StartMarker, StartMarkers
 from quorate.resource_host.type_code import safe_text
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.wire import host_channel as channel
-from quorate.wire.holdings import OtherHandle
+from quorate.wire.handles import OtherHandle
 
 STOP_RETRY_S: Final = 2.0
 MAX_CONCURRENT_STOPS: Final = 16

@@ -20,7 +20,7 @@ from quorate.model.resources.node_check import NodeCheck, PreflightRequest, Pref
 from quorate.model.secret_mask import SecretMask
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.addresses import HostedAddresses
-from quorate.resource_host.facilities.holdings import HandlesClient
+from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.mounts import find_source
 from quorate.resource_host.facilities.units import HostedUnits
 from quorate.resource_host.type_code import call_type, safe_text

@@ -24,36 +24,36 @@ from collections.abc import Awaitable, Callable, Coroutine
 from pathlib import Path
 from typing import Any, Final, assert_never
 
+from quorate.adapters.encryption import read_keyring_file
 from quorate.adapters.process.launcher import Launcher
-from quorate.adapters.sealing import read_keyring_file
 from quorate.model.problems import Refused
 from quorate.model.resources.resource_type import complete_properties
 from quorate.model.versions import RELEASE
 from quorate.ports.secret_keys import SecretKeys
+from quorate.resource_host.daemon_requests import DaemonRequests
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.addresses import HostedAddresses
 from quorate.resource_host.facilities.authority import DerivedCa
-from quorate.resource_host.facilities.holdings import HandlesClient
+from quorate.resource_host.facilities.bundle import Facilities
+from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.mounts import HostedMounts
-from quorate.resource_host.facilities.of_resource import Facilities
 from quorate.resource_host.facilities.processes import HostedProcesses
 from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.resource_host.facilities.reservations import HostedReservations
-from quorate.resource_host.facilities.start_notes import AgentAction, StartMarkers
+from quorate.resource_host.facilities.start_markers import AgentAction, StartMarkers
 from quorate.resource_host.facilities.stored_values import HostedValues
 from quorate.resource_host.facilities.units import HostedUnits
-from quorate.resource_host.known_secrets import SecretRegistry
 from quorate.resource_host.leftovers import Leftovers
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.lifecycle.instance import SEARCH_SUFFIX, Instance
 from quorate.resource_host.outages import OutageDetector
-from quorate.resource_host.own_code import TypeLimits
-from quorate.resource_host.program_answers import ProgramApi
+from quorate.resource_host.program_api import ProgramApi
+from quorate.resource_host.secret_registry import SecretRegistry
 from quorate.resource_host.server import Connection, Server
-from quorate.resource_host.service_requests import DaemonRequests
 from quorate.resource_host.settings import HostSettings
 from quorate.resource_host.type_code import safe_text
+from quorate.resource_host.type_limits import TypeLimits
 from quorate.resource_host.watchdog_thread import WatchdogThread
 from quorate.resources import UnknownType, find_type, is_agent
 from quorate.runtime.clock import boot_time_s, paused_s, set_pause_counter
@@ -62,7 +62,7 @@ from quorate.runtime.threads import in_thread
 from quorate.sdk.replicated_type import Promotion
 from quorate.sdk.resource_type import LogLevel
 from quorate.wire import host_channel as channel
-from quorate.wire.holdings import OtherHandle
+from quorate.wire.handles import OtherHandle
 from quorate.wire.host_names import OWN_PREFIX
 from quorate.wire.lease_page import LeaseReader
 

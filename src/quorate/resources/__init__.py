@@ -61,7 +61,7 @@ FAMILIES: Final = {
 }
 """The import path of a type factory, by type name prefix. A factory raises ValueError."""
 
-CUSTOM_TYPE_LOADER: Final = "quorate.resources.loading.own_types:load_type"
+CUSTOM_TYPE_LOADER: Final = "quorate.resources.loading.custom_types:load_type"
 """The import path of the function that loads custom types. It raises ValueError."""
 
 
@@ -97,7 +97,7 @@ def find_manifest(type_name: str) -> Manifest:
     """
     if built_in_name(type_name) or _family(type_name):
         return find_type(type_name).manifest
-    from quorate.resources.loading.own_types import TypeUnusable, read_manifest
+    from quorate.resources.loading.custom_types import TypeUnusable, read_manifest
 
     try:
         return read_manifest(type_name)

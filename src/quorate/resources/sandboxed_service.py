@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import ClassVar
 
-from quorate.resources.own_daemons import DaemonTracker
+from quorate.resources.daemon_tracker import DaemonTracker
 from quorate.runtime.overriding import override
 from quorate.sdk.facilities import CannotStart, Sandbox
 from quorate.sdk.resource_type import ResourceFailed, ResourceType

@@ -23,10 +23,10 @@ from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import wait_with_progress, with_timeout
+from quorate.resources.one_shot import run_one_shot
 from quorate.resources.packages import install_hint
 from quorate.resources.server_processes import MIGRATION_MARKER_URI, qemu_process
 from quorate.resources.shared_properties import number_property
-from quorate.resources.single_calls import run_one_shot
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import CallEnd, CannotStart, HeldProcess, HoldRefused, Program

@@ -36,8 +36,8 @@ from quorate.schema.networks import PathMatrix
 from quorate.schema.objects import GroupView, InterfaceList, NodeView, PlacesList, ResourceView, WhoAmI
 from quorate.schema.quorum import LossResponse, QuorumView
 from quorate.web.budgets import ViewBudgets
-from quorate.web.changing import ChangePages
-from quorate.web.cluster_now import StatusCache
+from quorate.web.change_pages import ChangePages
+from quorate.web.daemon_client import DaemonClient, RequestFailed, history_or_empty, view_or_none
 from quorate.web.dialogs import WAIT_S, Dialogs
 from quorate.web.health_pages import HealthPages
 from quorate.web.live import LiveUpdates
@@ -45,21 +45,21 @@ from quorate.web.logs import log_tail, read_log
 from quorate.web.pages.dialog import undo_path
 from quorate.web.pages.find import find, find_action, find_page, find_settings, split_settings_query
 from quorate.web.pages.groups import group_page, group_rows, has_node_columns
-from quorate.web.pages.long_lists import AFTER, MAX_ROWS, page_links
 from quorate.web.pages.networks import networks_page
 from quorate.web.pages.nodes import node_page, node_rows
 from quorate.web.pages.overview import offline_by_request, overview, problem_groups
+from quorate.web.pages.pagination import AFTER, MAX_ROWS, page_links
+from quorate.web.pages.problem_panel import ProblemPanel, failed_resource, group_panel, log_excerpt
 from quorate.web.pages.quorum import quorum_page
 from quorate.web.pages.resources import resource_page
 from quorate.web.pages.settings import setting_row, value_changes
-from quorate.web.pages.trouble import ProblemPanel, failed_resource, group_panel, log_excerpt
 from quorate.web.protection import BodyLimitMiddleware, SecurityHeadersMiddleware, passes_csrf_check, read_form
+from quorate.web.renderer import Renderer
 from quorate.web.results import RecentResults
-from quorate.web.screen import Renderer
-from quorate.web.service import DaemonClient, RequestFailed, history_or_empty, view_or_none
 from quorate.web.setup_pages import SetupPages
-from quorate.web.signing_in import SignInPages, session_of
-from quorate.web.views import ViewCache
+from quorate.web.sign_in_pages import SignInPages, session_of
+from quorate.web.status_cache import StatusCache
+from quorate.web.view_cache import ViewCache
 from quorate.web.wizards import Wizards
 
 Page = Callable[[Request, str], Awaitable[Response]]

@@ -26,9 +26,9 @@ from quorate.output.actions import consequences
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.previews import Preview
+from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.pages.dialog import SETTING_PREFIX, Dialog
 from quorate.web.results import RecentResults, Result
-from quorate.web.service import DaemonClient, RequestFailed
 
 WAIT_S: Final = 1.0
 """How long to wait for a change, so that a quick one has taken effect when the next page appears."""

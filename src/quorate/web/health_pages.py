@@ -18,15 +18,15 @@ from quorate.schema.changes import ChangeResponse
 from quorate.schema.drills import DrillList
 from quorate.schema.fencing import FenceTest
 from quorate.schema.objects import WhoAmI
+from quorate.web.daemon_client import DaemonClient, RequestFailed, view_or_none
 from quorate.web.pages.alerts import alerts_page
 from quorate.web.pages.availability import AvailabilityRow, availability_page, availability_row
 from quorate.web.pages.drills import KINDS, SCHEDULE_SETTINGS, drills_page
-from quorate.web.pages.long_lists import AFTER, page_links
+from quorate.web.pages.pagination import AFTER, page_links
 from quorate.web.protection import read_form
+from quorate.web.renderer import Renderer
 from quorate.web.results import RecentResults, Result
-from quorate.web.screen import Renderer
-from quorate.web.service import DaemonClient, RequestFailed, view_or_none
-from quorate.web.views import ViewCache
+from quorate.web.view_cache import ViewCache
 
 AVAILABILITY_PATH: Final = "/v1/availability"
 TEST_WAIT_S: Final = 2.0

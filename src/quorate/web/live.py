@@ -16,7 +16,7 @@ from quorate.output.cluster_summary import LATE_S
 from quorate.runtime.tasks import start_supervised
 from quorate.schema.events import StoreChange
 from quorate.schema.objects import WhoAmI
-from quorate.web.service import DaemonClient, RequestFailed
+from quorate.web.daemon_client import DaemonClient, RequestFailed
 
 KEEP_ALIVE_S: Final = 1.0
 """Keepalive interval for a page's event stream."""

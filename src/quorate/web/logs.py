@@ -10,8 +10,8 @@ from urllib.parse import quote
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.objects import ResourceView
 from quorate.schema.support import ResourceLog
-from quorate.web.pages.trouble import LogExcerpt, log_excerpt
-from quorate.web.service import DaemonClient, RequestFailed
+from quorate.web.daemon_client import DaemonClient, RequestFailed
+from quorate.web.pages.problem_panel import LogExcerpt, log_excerpt
 
 TAIL_LINES: Final = 5
 TAIL_TIMEOUT_S: Final = 2.0

@@ -15,7 +15,7 @@ from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem
 from quorate.runtime.tasks import start_task
 from quorate.schema.changes import ChangeResponse
-from quorate.web.service import RequestFailed
+from quorate.web.daemon_client import RequestFailed
 
 RESULT_TTL_S: Final = 60.0
 """How long pages show a result."""

@@ -16,7 +16,7 @@ from uvicorn import Config, Server
 from quorate.adapters.http_connection import TimedProtocol
 from quorate.runtime.overriding import override
 from quorate.web.app import Console
-from quorate.web.service import DaemonClient
+from quorate.web.daemon_client import DaemonClient
 from quorate.wire.console_connection import parse_browser_address
 
 MAX_REQUESTS: Final = 1000

@@ -13,10 +13,10 @@ from quorate.model.base import Value
 from quorate.schema.fencing import FenceDeviceList
 from quorate.schema.tokens import TokenList
 from quorate.schema.users import SessionList, UserList
-from quorate.web.changing import ChangePages
+from quorate.web.change_pages import ChangePages
+from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.pages.settings import setting_row, setting_sections
-from quorate.web.screen import Renderer
-from quorate.web.service import DaemonClient, RequestFailed
+from quorate.web.renderer import Renderer
 
 V = TypeVar("V", bound=Value)
 

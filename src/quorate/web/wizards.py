@@ -30,11 +30,11 @@ from quorate.schema.objects import LeaseChoice
 from quorate.schema.previews import Preview
 from quorate.schema.resource_types import TypeList
 from quorate.schema.resources import NewResource
+from quorate.web.daemon_client import DaemonClient, RequestFailed
 from quorate.web.dialogs import Dialogs, RenderPage
 from quorate.web.pages.dialog import Dialog, Field
 from quorate.web.pages.findings import Findings, findings_of
 from quorate.web.pages.quorum_choices import quorum_choices, quorum_dialog
-from quorate.web.service import DaemonClient, RequestFailed
 
 SERVICE_WIZARD_PATH: Final = "/make/service"
 STEPS: Final = ("Template", "Settings", "Nodes", "Look and create")

@@ -6,7 +6,7 @@ import pytest
 from in_memory.commands_run import run
 from in_memory.node_in_memory import NodeInMemory
 
-from quorate.adapters.sealing import Keyring, new_key, read_keyring_text
+from quorate.adapters.encryption import Keyring, new_key, read_keyring_text
 from quorate.control.backup.backup import take_backup
 from quorate.control.backup.restore import restore
 from quorate.control.cluster.alert_receivers import change_receiver, create_receiver

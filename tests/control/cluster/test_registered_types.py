@@ -31,7 +31,7 @@ from quorate.model.resources.type_reports import TypesStatus
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.node.tasks.type_reports import TypeReportTask, write_type_files
-from quorate.resources.loading.own_types import TypeUnusable, manifest_in_code, types_directory
+from quorate.resources.loading.custom_types import TypeUnusable, manifest_in_code, types_directory
 from quorate.schema.resource_types import TypeCode
 
 CODE = """

@@ -10,7 +10,7 @@ from in_memory.commands_run import Command, make_group, make_resource, problems_
 from in_memory.node_in_memory import NodeInMemory, faces_world
 
 from quorate.control.execution import wait
-from quorate.control.execution.list_part import PageRequest
+from quorate.control.execution.pagination import PageRequest
 from quorate.control.groups import group as groups
 from quorate.control.groups import resource as resources
 from quorate.control.groups.resource_maintenance import set_resource_maintenance

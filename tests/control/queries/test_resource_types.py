@@ -11,7 +11,7 @@ from quorate.control.queries.resource_types import list_types, show_type
 from quorate.core.cluster_view import ClusterView
 from quorate.model.problems import Refused
 from quorate.node.service.resource_types import InstalledTypes
-from quorate.resources.loading.own_types import types_directory
+from quorate.resources.loading.custom_types import types_directory
 
 
 @pytest.mark.needs("ocf")

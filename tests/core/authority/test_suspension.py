@@ -10,9 +10,9 @@ from in_memory.task_context import REPORT
 
 from quorate.core.authority.lease import KillFrozenExcept, Lease, LeaseExtended, Phase, Resume, StopAll, Suspend
 from quorate.core.authority.messages import Heard, Order, Peer, Renewal
-from quorate.core.authority.patience import MAX_SUSPICION_DELAY_S, SuspicionDelay
 from quorate.core.authority.step_context import StepContext
 from quorate.core.authority.suspension import IDLE_TIMEOUT_S, SETTLING_TIMEOUT_S, SuspendLimitsByGroup
+from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S, SuspicionDelay
 from quorate.core.authority.timings import DEFAULT
 
 L, G = DEFAULT.lease_s, DEFAULT.ending_s

@@ -20,7 +20,7 @@ from quorate.core.authority.step_context import CommitRequest, Responded
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.remedies import steps_to_accept_group
 from quorate.core.explain.replicas import describe_replicas
-from quorate.core.failover.replica_answers import REPORT_TIMEOUT_S
+from quorate.core.failover.replica_reports import REPORT_TIMEOUT_S
 from quorate.core.forecast.losses import predict_loss
 from quorate.core.forecast.no_failover_target import find_groups_without_target
 from quorate.core.forecast.simulate import predict

@@ -8,7 +8,7 @@ import pytest
 
 from decisions.group_stage import GroupStage
 from quorate.core.decision_time import DecisionTime
-from quorate.core.explain.copies import describe_instances
+from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.group import explain_group
 from quorate.model import keys
 from quorate.model.base import replace

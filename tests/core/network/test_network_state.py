@@ -14,7 +14,7 @@ from quorate.model.base import decode
 from quorate.model.nodes import NodeSpec
 from quorate.model.records import Put
 from quorate.model.topology import AdaptersStatus, AdapterStatus, NetworkSpec, PathsStatus
-from quorate.node.service.decisions.node_facts import report_paths
+from quorate.node.service.decisions.node_status import report_paths
 
 NETWORK = NetworkSpec(id="net", name="a", prefixes=("10.77.1.0/24",))
 

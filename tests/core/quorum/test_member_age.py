@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.core.authority.messages import Heard, Peer
-from quorate.core.quorum.member_age import (
+from quorate.core.quorum.member_rollback import (
     RESPONSE_TIMEOUT_S,
     LogAhead,
     OlderLog,

@@ -31,8 +31,8 @@ from quorate.model.drills import Drill, DrilledGroup
 from quorate.node.config.paths import FilePaths
 from quorate.schema.alerts import NewAlertReceiver
 from quorate.web.app import Console
-from quorate.web.service import DaemonClient
-from quorate.web.signing_in import COOKIE
+from quorate.web.daemon_client import DaemonClient
+from quorate.web.sign_in_pages import COOKIE
 
 PASSWORD = "correct horse battery"
 OWN = {"sec-fetch-site": "same-origin"}

@@ -21,7 +21,7 @@ from twins.fencing_memory import MemoryAgents
 from twins.store_memory import MemoryClient, MemoryStore
 from twins.worker_memory import MemoryWorker
 
-from quorate.adapters import pki, sealing
+from quorate.adapters import encryption, pki
 from quorate.certificates import parse_certificate
 from quorate.control.events.stream import EventBus
 from quorate.control.execution.access import Caller, caller_with_key
@@ -106,7 +106,7 @@ class NodeInMemory:
 
     @property
     def secret_keys(self) -> SecretKeys:
-        return sealing.read_keyring_file(self.signer._file_paths.secret_keys)
+        return encryption.read_keyring_file(self.signer._file_paths.secret_keys)
 
     def caller_with_key(self, key: str) -> Caller:
         users = {known: user.record for known, user in self.view.users.items()}

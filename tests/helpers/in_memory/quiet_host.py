@@ -5,14 +5,14 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-from quorate.adapters import sealing
+from quorate.adapters import encryption
 from quorate.ports.secret_keys import SecretKeys
-from quorate.resource_host.facilities.of_resource import Facilities
-from quorate.resource_host.facilities.start_notes import StartMarkers
-from quorate.resource_host.known_secrets import SecretRegistry
+from quorate.resource_host.facilities.bundle import Facilities
+from quorate.resource_host.facilities.start_markers import StartMarkers
 from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.lifecycle.instance import Instance, ResourceHost
 from quorate.resource_host.outages import OutageDetector
+from quorate.resource_host.secret_registry import SecretRegistry
 from quorate.runtime.overriding import override
 from quorate.sdk.memory import (
     MemoryAddresses,
@@ -35,7 +35,7 @@ class QuietHost(ResourceHost):
         self.calls = CallTable()
         self.outages = OutageDetector()
         self.known_secrets = SecretRegistry()
-        self.secret_keys = secret_keys or sealing.read_keyring_text("")
+        self.secret_keys = secret_keys or encryption.read_keyring_text("")
         self.processes = MemoryProcesses(World())
         self.reports: list[State] = []
         self.replicas: list[ReplicaReport] = []

@@ -15,7 +15,7 @@ from in_memory.command_line import CommandLine, command_line
 from in_memory.node_in_memory import NodeInMemory, issue_client_certificate
 from servers.tcp_proxy import TcpProxy
 
-from quorate.adapters.profiles import ClientContext, write_context
+from quorate.adapters.contexts import ClientContext, write_context
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.control.events.stream import EventBus

@@ -17,11 +17,11 @@ from typing import Any, Self
 
 from own_user import OWN_USER
 
-from quorate.adapters.program_groups import Controller, LimitsUnavailable, find_controllers
+from quorate.adapters.program_cgroups import Controller, LimitsUnavailable, find_controllers
 from quorate.model.resources.properties import PropertyValue
 from quorate.runtime.own_programs import python_module
-from quorate.wire.holdings import Answer, Holding, LineSplitter, Register, Release
-from quorate.wire.holdings import encode as encode_handle
+from quorate.wire.handles import Answer, Holding, LineSplitter, Register, Release
+from quorate.wire.handles import encode as encode_handle
 from quorate.wire.host_channel import (
     Command,
     CommandRefused,
@@ -48,7 +48,7 @@ _SENTINEL = """
 import signal, sys
 from pathlib import Path
 from quorate.node.sentinel.processes import Children
-from quorate.node.sentinel.process_rights import PrivilegeDropper
+from quorate.node.sentinel.privileges import PrivilegeDropper
 from quorate.node.config.paths import FilePaths
 paths = FilePaths(Path(sys.argv[1]))
 children = Children(paths.log, lambda _: None, lambda *_: None, lambda _: True, PrivilegeDropper(paths))

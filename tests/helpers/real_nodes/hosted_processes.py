@@ -9,7 +9,7 @@ from types import MappingProxyType
 from typing import NoReturn
 
 from quorate.adapters.process.launcher import Launcher
-from quorate.resource_host.facilities.holdings import HandlesClient
+from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.processes import HostedProcesses
 from quorate.resource_host.facilities.program_socket import ProgramSocket
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest

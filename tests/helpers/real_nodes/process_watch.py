@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from quorate.adapters.process.proc import stat_fields
-from quorate.files.control_groups import cgroup_directory_of, is_thawed
+from quorate.files.cgroups import cgroup_directory_of, is_thawed
 from quorate.lab.cluster import Lab
 from quorate.lab.plan import Machine
 from quorate.lab.scenario import group_processes, is_web_server

@@ -1,7 +1,7 @@
 """Simulate one direction of a local socket, whose messages arrive late but in order, and wait for a stopped reader.
 
 The simulated socket works like a Unix socket. No single message is lost. If the connection breaks, all unread messages
-are lost (`clear`). A full buffer refuses new messages, as `node.sentinel.service_connection.DaemonConnection.tell`
+are lost (`clear`). A full buffer refuses new messages, as `node.sentinel.daemon_connection.DaemonConnection.tell`
 does.
 """
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Mapping
 from twins.store_engine import MemoryEngine
 
 from quorate.core.authority.messages import Report
-from quorate.core.quorum.member_age import LogAhead, OlderLog, StartLater, decide_start, reason_to_stop
+from quorate.core.quorum.member_rollback import LogAhead, OlderLog, StartLater, decide_start, reason_to_stop
 from quorate.model.quorum.member_log import MemberLog
 from simulator.connections import Media
 from simulator.machine import Machine

@@ -10,7 +10,7 @@ from typing import Literal
 
 from quorate.core.authority.heartbeat_intervals import PeerTimings
 from quorate.core.authority.timings import DEFAULT, HeartbeatTiming, LeaseTimes, Timings
-from quorate.core.quorum.member_age import RESPONSE_TIMEOUT_S
+from quorate.core.quorum.member_rollback import RESPONSE_TIMEOUT_S
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.model.base import LocalValue
 from quorate.model.nodes import ProfileName

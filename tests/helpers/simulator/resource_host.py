@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.clones import stored_id
 from quorate.model.resources.workload import ResourceState
 from simulator.checkers import Checker
 from simulator.fault_effects import Troubles

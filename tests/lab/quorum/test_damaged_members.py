@@ -14,7 +14,7 @@ from real_nodes.own_member import file_paths
 from real_nodes.under_watch import Cluster, until
 
 from quorate.adapters.etcd.data_file import data_file, read_applied_index
-from quorate.adapters.etcd.log_end import read_wal_end
+from quorate.adapters.etcd.wal import read_wal_end
 from quorate.lab.cluster import Lab
 from quorate.lab.scenario import Scenario
 from quorate.model.base import encode

@@ -15,8 +15,8 @@ from real_nodes.made_labs import sync_disk
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import DIRECTORY_ENVIRONMENT
-from quorate.resources.postgresql import older_copy
 from quorate.resources.postgresql import server as postgresql
+from quorate.resources.postgresql import stale_data
 from quorate.resources.redis import server as redis
 from quorate.resources.server_processes import REDIS_IDENTITY
 
@@ -53,7 +53,7 @@ CASES = {
         f"{START}; sync .",
         f'test "$(cat {AUTO})" = own',
     ),
-    "mark of an older PostgreSQL copy": ("", script(older_copy.MARK, "."), f"test -e {postgresql.STANDBY_MARKER}"),
+    "mark of an older PostgreSQL copy": ("", script(stale_data.MARK, "."), f"test -e {postgresql.STANDBY_MARKER}"),
     "identity of Redis data": (
         "mkdir appendonlydir",
         script(redis.WRITE_IDENTITY, ".", "a"),

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from quorate.lab.outages import Probe, read_probes
-from quorate.lab.probes.probe_answers import parse_http_response, parse_query_response
+from quorate.lab.probes.protocols import parse_http_response, parse_query_response
 from quorate.runtime.own_programs import python_module
 
 ENOUGH = 40

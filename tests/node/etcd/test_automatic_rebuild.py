@@ -10,9 +10,9 @@ from in_memory.task_context import GivenContext
 
 from quorate.adapters.etcd.messages import Member
 from quorate.core.authority.messages import Heard, Peer
-from quorate.core.quorum.member_age import LogAhead, OlderLog
 from quorate.core.quorum.member_health import find_corruption
 from quorate.core.quorum.member_rebuild import can_resync_member, only_other_voter
+from quorate.core.quorum.member_rollback import LogAhead, OlderLog
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec

@@ -15,10 +15,10 @@ from real_nodes.under_watch import until
 from quorate.model.base import replace
 from quorate.node.config.paths import FilePaths
 from quorate.node.sentinel.agent_stop import AgentStopper
-from quorate.node.sentinel.holdings import HandleRegistry
-from quorate.resource_host.facilities.start_notes import StartMarkers
+from quorate.node.sentinel.handles import HandleRegistry
+from quorate.resource_host.facilities.start_markers import StartMarkers
 from quorate.resources.ocf.metadata import ROOT
-from quorate.wire.holdings import OtherHandle
+from quorate.wire.handles import OtherHandle
 from quorate.wire.host_channel import Open
 
 AGENT = """#!/bin/sh

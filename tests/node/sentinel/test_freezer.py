@@ -23,9 +23,9 @@ from quorate.adapters.process.proc import start_time_ticks
 from quorate.core.authority.lease import Suspend
 from quorate.core.authority.messages import GroupLimit
 from quorate.node.sentinel.freezer import CannotSuspend, Freezer
-from quorate.node.sentinel.holdings import HandleRegistry
+from quorate.node.sentinel.handles import HandleRegistry
 from quorate.runtime.clock import boot_time_s
-from quorate.wire.holdings import AddressHandle, OtherHandle, ProcessHandle
+from quorate.wire.handles import AddressHandle, OtherHandle, ProcessHandle
 from quorate.wire.lease_page import LeaseReader, LeaseWriter
 
 __all__ = ["cable"]

@@ -13,8 +13,8 @@ import pytest
 from real_nodes.real_processes import SLEEPS, TIMEOUT_S, forked, has_ended, wait_until
 
 from quorate.adapters.process.proc import start_time_ticks
-from quorate.node.sentinel.holdings import HandleRegistry, in_termination_order, terminate_handle
-from quorate.wire.holdings import AddressHandle, FileSystemHandle, ProcessHandle
+from quorate.node.sentinel.handles import HandleRegistry, in_termination_order, terminate_handle
+from quorate.wire.handles import AddressHandle, FileSystemHandle, ProcessHandle
 
 ADDRESS = AddressHandle(3, "192.0.2.7", 24)
 PROCESS = ProcessHandle(4711, 99)

@@ -14,10 +14,10 @@ import pytest
 from real_nodes.real_processes import SLEEPS, close_sockets, forked, has_ended, turn_until, wait_until
 
 from quorate.adapters.process.proc import start_time_ticks, state_of
-from quorate.node.sentinel.holdings import HandleRegistry
-from quorate.node.sentinel.holdings_server import HandlesServer, LeftoversRemain
+from quorate.node.sentinel.handles import HandleRegistry
+from quorate.node.sentinel.handles_server import HandlesServer, LeftoversRemain
 from quorate.node.sentinel.processes import HOST_PREFIX, Child, Children
-from quorate.wire.holdings import Answer, LineSplitter, OtherHandle, ProcessHandle, Register, Release, encode
+from quorate.wire.handles import Answer, LineSplitter, OtherHandle, ProcessHandle, Register, Release, encode
 
 BOOT = "boot-1"
 

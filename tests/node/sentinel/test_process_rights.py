@@ -26,7 +26,7 @@ RUN_ONCE = """
 import sys
 from pathlib import Path
 from quorate.node.sentinel.processes import Children
-from quorate.node.sentinel.process_rights import PrivilegeDropper
+from quorate.node.sentinel.privileges import PrivilegeDropper
 from quorate.node.config.paths import FilePaths
 paths = FilePaths(Path(sys.argv[1]))
 for folder in (paths.hosts, paths.console, paths.pki, paths.store, paths.run / "temporary-member"):

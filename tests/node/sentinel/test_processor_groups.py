@@ -16,7 +16,7 @@ pytestmark = pytest.mark.root
 
 DIVIDE = """
 import sys
-from quorate.node.sentinel.processor_groups import CgroupsUnavailable, create_node_cgroups, join_cgroup
+from quorate.node.sentinel.node_cgroups import CgroupsUnavailable, create_node_cgroups, join_cgroup
 try:
     groups = create_node_cgroups()
 except CgroupsUnavailable as why:

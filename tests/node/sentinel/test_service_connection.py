@@ -14,7 +14,7 @@ from in_memory.task_context import REPORT
 from real_nodes.real_processes import close_sockets, turn_until
 
 from quorate.core.authority.messages import Order
-from quorate.node.sentinel.service_connection import DaemonConnection
+from quorate.node.sentinel.daemon_connection import DaemonConnection
 from quorate.wire.sentinel_channel import (
     LineDecoder,
     Processes,

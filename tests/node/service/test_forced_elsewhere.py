@@ -18,7 +18,7 @@ from quorate.model.nodes import NodeSpec
 from quorate.model.records import Put
 from quorate.node.service.forced_elsewhere import abandon_replaced_store, replaced_node_problems
 from quorate.node.service.peers import PeerEndpoints
-from quorate.node.service.replication import SCHEMA, Watcher
+from quorate.node.service.watcher import SCHEMA, Watcher
 from quorate.ports.store import StoreUnavailable
 from quorate.wire.sentinel_channel import EndProcess
 

@@ -10,7 +10,7 @@ import pytest
 
 from quorate.adapters import pki
 from quorate.control.queries.status import cluster_status
-from quorate.files.growing_logs import MAX_LOG_BYTES
+from quorate.files.log_rotation import MAX_LOG_BYTES
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.problems import warning

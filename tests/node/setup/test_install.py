@@ -17,7 +17,7 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.records import Put
 from quorate.model.resources.workload import CORE_GROUP
-from quorate.node.service.replication import Watcher
+from quorate.node.service.watcher import Watcher
 from quorate.node.setup.create import core_group_records
 
 

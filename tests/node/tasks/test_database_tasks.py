@@ -20,7 +20,7 @@ from in_memory.task_context import GivenContext
 from quorate.adapters.backup_files import STALE_S, remove_old_backups
 from quorate.control.backup.backup import build_archive, take_backup
 from quorate.control.cluster.properties import change_cluster
-from quorate.control.execution.list_part import WHOLE_LIST
+from quorate.control.execution.pagination import WHOLE_LIST
 from quorate.control.history.past_changes import list_history, show_difference
 from quorate.control.queries.status import cluster_status
 from quorate.core.history_retention import DAY_S
@@ -33,8 +33,8 @@ from quorate.model.problems import Refused
 from quorate.model.records import CommitResult, Guard, StoreSnapshot, Write
 from quorate.node.config.paths import FilePaths
 from quorate.node.tasks.backups import BackupTask
-from quorate.node.tasks.local_copy import StoreSnapshotTask
 from quorate.node.tasks.retention import RetentionTask
+from quorate.node.tasks.store_snapshot import StoreSnapshotTask
 from quorate.ports.store import StoreAlarm
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.schema.changes import PropertyChange

@@ -11,7 +11,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_memory.task_context import GivenContext
 
 from quorate.control.cluster.properties import change_cluster
-from quorate.control.execution.list_part import PageRequest
+from quorate.control.execution.pagination import PageRequest
 from quorate.control.groups.group import start_group
 from quorate.control.history.past_changes import list_history
 from quorate.control.nodes.drills import list_drills, start_drill, stop_drill

@@ -13,7 +13,7 @@ from in_memory.task_context import GivenContext, logged
 from twins.fencing_memory import MemoryAgents
 from twins.store_memory import Fault, MemoryClient, MemoryStore
 
-from quorate.adapters.sealing import Keyring, new_key
+from quorate.adapters.encryption import Keyring, new_key
 from quorate.core.authority.messages import Heard, Peer
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.authority.timings import DEFAULT

@@ -11,7 +11,7 @@ from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_memory.task_context import GivenContext
 
-from quorate.control.execution.list_part import PageRequest
+from quorate.control.execution.pagination import PageRequest
 from quorate.control.groups.group import start_group
 from quorate.control.groups.move import move_group
 from quorate.control.history.past_changes import list_history, show_change

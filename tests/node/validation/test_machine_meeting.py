@@ -10,9 +10,9 @@ import pytest
 
 from quorate.model.base import encode, replace
 from quorate.model.problems import Refused
-from quorate.node.validation import meeting
-from quorate.node.validation.dialogue import Listening
-from quorate.node.validation.meeting import connect, wait_for_machines
+from quorate.node.validation import rendezvous
+from quorate.node.validation.protocol import Listening
+from quorate.node.validation.rendezvous import connect, wait_for_machines
 from quorate.wire.join_token import decode_token
 
 
@@ -45,7 +45,7 @@ def test_only_a_machine_with_the_right_word_takes_part_and_sends_its_facts() -> 
 async def test_stranger_is_sent_away_after_its_first_bytes_and_cannot_fill_the_memory(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(meeting, "HELLO_TIMEOUT_S", 3600.0)
+    monkeypatch.setattr(rendezvous, "HELLO_TIMEOUT_S", 3600.0)
     shown: asyncio.Future[str] = asyncio.get_running_loop().create_future()
     endpoint = "127.0.0.1", free_port()
     waiting = asyncio.create_task(wait_for_machines(1, "own", [endpoint], shown.set_result))

@@ -8,8 +8,8 @@ import socket
 import pytest
 
 from quorate.model.base import replace
-from quorate.node.validation.dialogue import HeardProbe
 from quorate.node.validation.probes import LARGE_PACKETS, SMALL_PACKETS, ProbeListener, send_probes
+from quorate.node.validation.protocol import HeardProbe
 from quorate.schema.probes import ProbePlan, Target
 
 HERE, THERE = "127.77.0.1", "127.77.0.2"

@@ -20,12 +20,12 @@ from quorate.adapters import pki
 from quorate.adapters.etcd.peers import parse_peer_response
 from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
-from quorate.api.listeners.unidentified_connections import MAX_UNAUTHENTICATED_PER_SOURCE
+from quorate.api.listeners.unauthenticated import MAX_UNAUTHENTICATED_PER_SOURCE
 from quorate.certificates import parse_certificate
 from quorate.control.cluster.users import WARN_DAYS
-from quorate.core.quorum.member_age import RESPONSE_TIMEOUT_S, OlderLog, StartLater
+from quorate.core.quorum.member_rollback import RESPONSE_TIMEOUT_S, OlderLog, StartLater
 from quorate.files import key_names
-from quorate.files.growing_logs import MAX_LOG_BYTES
+from quorate.files.log_rotation import MAX_LOG_BYTES
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.problems import Problem, Refused
@@ -101,7 +101,7 @@ async def ended(reader: asyncio.StreamReader) -> None:
 async def test_connection_without_a_tls_handshake_is_closed_after_the_limit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("quorate.api.listeners.unidentified_connections.HANDSHAKE_TIMEOUT_S", 0.1)
+    monkeypatch.setattr("quorate.api.listeners.unauthenticated.HANDSHAKE_TIMEOUT_S", 0.1)
     async with connections(joined(tmp_path), 1) as (reader,):
         await ended(reader)
 
@@ -109,7 +109,7 @@ async def test_connection_without_a_tls_handshake_is_closed_after_the_limit(
 async def test_oldest_connection_is_closed_if_one_machine_opens_too_many(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("quorate.api.listeners.unidentified_connections.HANDSHAKE_TIMEOUT_S", 60.0)
+    monkeypatch.setattr("quorate.api.listeners.unauthenticated.HANDSHAKE_TIMEOUT_S", 60.0)
     async with connections(joined(tmp_path), MAX_UNAUTHENTICATED_PER_SOURCE + 1) as readers:
         await ended(readers[0])
         assert not any(reader.at_eof() for reader in readers[1:])

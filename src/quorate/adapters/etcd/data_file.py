@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.etcd.log_end import UnreadableWal, has_wrong_member_id, read_wal_end
+from quorate.adapters.etcd.wal import UnreadableWal, has_wrong_member_id, read_wal_end
 from quorate.files.paths import create_directory, fsync_directory
 
 _PAGE: Final = struct.Struct("=QHHI")

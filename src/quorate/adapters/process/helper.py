@@ -26,7 +26,7 @@ from typing import Final, assert_never
 
 from quorate.adapters.process import kernel
 from quorate.adapters.process.account import Account
-from quorate.adapters.process.first_process import fork_init_process, namespace_flags
+from quorate.adapters.process.init_process import fork_init_process, namespace_flags
 from quorate.adapters.process.output import PERIOD_S, OutputWriter
 from quorate.adapters.process.program_start import (
     SandboxNamespaces,
@@ -48,7 +48,7 @@ from quorate.adapters.process.requests import (
     decode,
     read_secrets_file,
 )
-from quorate.files.control_groups import kill_processes_in
+from quorate.files.cgroups import kill_processes_in
 from quorate.files.lab_isolation import has_weak_isolation
 from quorate.files.mounts import mounts_are_shared
 from quorate.runtime.clock import boot_time_s

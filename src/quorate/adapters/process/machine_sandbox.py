@@ -3,7 +3,7 @@
 They share the machine's PIDs, so PID files are valid, and agents and checks can see other processes.
 
 The kernel does not kill a cgroup by itself. Any one of these does: the resource host, its process helper, the sentinel,
-the guard (`guard_process`) if the host dies, and systemd if the sentinel dies. `resource_host.facilities.sandbox_place`
+the guard (`guard_process`) if the host dies, and systemd if the sentinel dies. `resource_host.facilities.sandbox_cgroup`
 verifies the last.
 """
 
@@ -27,7 +27,7 @@ from typing import Final
 from quorate.adapters.process.process_helper import EXIT_TIMEOUT_S, Helper
 from quorate.adapters.process.requests import AdoptSandbox, OpenSandbox, StartProgram
 from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbox, open_sandbox
-from quorate.files.control_groups import (
+from quorate.files.cgroups import (
     SANDBOX_PREFIX,
     cgroup_directory_of,
     destroy_cgroup,

@@ -14,7 +14,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import Final, TypeVar
 
-from quorate.adapters.process.first_process import EMPTY, READY
+from quorate.adapters.process.init_process import EMPTY, READY
 from quorate.adapters.process.pipes import LineBuffer, PipeReader, read_until
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.adapters.process.process_helper import Helper, wait_for_exit

@@ -17,7 +17,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, Literal, TypeVar
 from urllib.parse import urlsplit
 
-from quorate.adapters.quorum_storage.object_opening import ObjectStoreClient, open_object_store
+from quorate.adapters.quorum_storage.object_client import ObjectStoreClient, open_object_store
 from quorate.adapters.quorum_storage.witness_credentials import Credentials
 from quorate.model.base import LocalValue
 from quorate.model.quorum.light_address import AzureAddress, S3Address

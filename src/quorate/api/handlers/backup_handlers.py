@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.adapters.sealing import read_keyring_text
+from quorate.adapters.encryption import read_keyring_text
 from quorate.api.call import Call, NoInput
 from quorate.control.backup import backup
 from quorate.control.backup import restore as restoring

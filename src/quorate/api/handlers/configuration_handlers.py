@@ -8,23 +8,23 @@ from collections.abc import Iterable, Sequence
 from typing import Final
 
 from quorate.api.call import Call, Command, NoInput
-from quorate.api.handlers.can_run_handlers import (
+from quorate.api.handlers.configuration_input import read_configuration
+from quorate.api.handlers.preflight_handlers import (
     check_disks,
     check_properties,
     check_unit,
     find_already_running,
 )
-from quorate.api.handlers.configuration_input import read_configuration
 from quorate.api.inputs import truncate_problems
 from quorate.control.configuration.apply import apply_configuration, compare_configuration, type_violations
 from quorate.control.configuration.commands import FileInput
-from quorate.control.configuration.present import current_configuration, desired_state, secret_commands
+from quorate.control.configuration.export import current_configuration, desired_state, secret_commands
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.executor import TemporarilyRefused, with_spec_order_guard
 from quorate.control.execution.lookup import find_resource
 from quorate.control.execution.read_context import as_of, copy_context, not_formed_error
-from quorate.control.groups.second_copy import RunningOn
+from quorate.control.groups.already_running import RunningOn
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from quorate.api.call import Call, NoInput, always_met, one_change
-from quorate.api.handlers.can_run_handlers import (
+from quorate.api.handlers.preflight_handlers import (
     check_disks,
     check_properties,
     check_unit,
@@ -14,7 +14,7 @@ from quorate.api.handlers.can_run_handlers import (
 from quorate.control.cluster import registered_types
 from quorate.control.execution import wait
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, delete
-from quorate.control.execution.copy_rules import clone_problems
+from quorate.control.execution.clone_rules import clone_problems
 from quorate.control.execution.executor import execute, start_change
 from quorate.control.execution.lookup import find_group, find_node, find_resource, require
 from quorate.control.execution.steady_start import NEW_CHECK_S, wait_for_new_checks

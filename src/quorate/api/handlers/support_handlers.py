@@ -12,7 +12,7 @@ from quorate.control.execution.lookup import find_instance_resource, parse_uint,
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused
-from quorate.model.resources.copies import instance_node, stored_id
+from quorate.model.resources.clones import instance_node, stored_id
 from quorate.schema.alerts import AlertTest
 from quorate.schema.support import LogPart, LogRequest, MachineDescription, ResourceLog, ResourceLogRequest
 

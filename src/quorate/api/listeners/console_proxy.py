@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.api.listeners.identity import peer_uid
-from quorate.api.listeners.unidentified_connections import (
+from quorate.api.listeners.unauthenticated import (
     UnauthenticatedConnections,
     abort,
     serve_tls,

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.adapters.http_connection import TimedProtocol
-from quorate.api.listeners.unidentified_connections import UnauthenticatedConnections
+from quorate.api.listeners.unauthenticated import UnauthenticatedConnections
 from quorate.certificates import parse_certificate
 from quorate.control.execution.access import CONSOLE, UNKNOWN_CALLER, Caller, local_caller
 from quorate.model.base import LocalValue

@@ -23,7 +23,7 @@ from uvicorn.server import ServerState
 from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder
 from quorate.api.listeners.identity import CallerProtocol, TlsPaths, server_context
-from quorate.api.listeners.unidentified_connections import (
+from quorate.api.listeners.unauthenticated import (
     UnauthenticatedConnections,
     serve_tls,
     stop_listening,

@@ -62,7 +62,7 @@ def certificate(session: Session, name: str, role: str, days: int, folder: str) 
       quorate user certificate ann --role operator
     """
     from quorate.adapters import pki
-    from quorate.adapters.profiles import ClientContext, new_directory, safe_file_name, write_files
+    from quorate.adapters.contexts import ClientContext, new_directory, safe_file_name, write_files
     from quorate.schema.objects import ClusterStatus
     from quorate.schema.users import IssuedCertificate, UserCertificateRequest
 

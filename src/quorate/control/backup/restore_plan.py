@@ -37,7 +37,7 @@ from quorate.model.fencing import FenceDevice
 from quorate.model.nodes import ClusterSpec
 from quorate.model.problems import Problem, warning
 from quorate.model.records import Absent, Guard, Put, StoreSnapshot, Unchanged, Write, guard
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.clones import stored_id
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 from quorate.model.secret import Secret

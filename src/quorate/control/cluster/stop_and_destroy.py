@@ -15,10 +15,10 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
+from quorate.model.formatting import pluralize
 from quorate.model.nodes import Destruction
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.records import Guard, Write, guard
-from quorate.model.shown_text import pluralize
 from quorate.schema.cluster import DestroyRequest
 
 

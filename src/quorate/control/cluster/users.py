@@ -27,10 +27,10 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.core_group import cluster_addresses
 from quorate.model import keys
 from quorate.model.base import replace
+from quorate.model.formatting import pluralize
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.records import guard
 from quorate.model.sessions import Password
-from quorate.model.shown_text import pluralize
 from quorate.model.users import MAX_DAYS, RoleName, UserCertificate
 from quorate.schema.users import UserCertificateRequest, UserList, UserView
 

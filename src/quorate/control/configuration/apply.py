@@ -13,6 +13,7 @@ from quorate.control.cluster import networks
 from quorate.control.cluster import properties as cluster
 from quorate.control.configuration.commands import FileCommands, FileInput
 from quorate.control.configuration.deletions import delete_unlisted
+from quorate.control.configuration.export import desired_state
 from quorate.control.configuration.groups import (
     change_alert_receivers,
     change_checks,
@@ -22,14 +23,13 @@ from quorate.control.configuration.groups import (
     change_group_states,
     change_groups,
 )
-from quorate.control.configuration.present import desired_state
 from quorate.control.configuration.resources import change_resources
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit_record
 from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.names import ambiguous_name, name_taken
 from quorate.control.execution.node_values import with_node_names
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.control.execution.specifications import cached_plain_spec, cached_spec, object_change, spec_class_of
+from quorate.control.execution.specs import cached_plain_spec, cached_spec, object_change, spec_class_of
 from quorate.control.groups.resource_definition import validate_with_type
 from quorate.control.nodes import properties as node_properties
 from quorate.core.cluster_view import ClusterView

@@ -15,8 +15,8 @@ from uuid import UUID, uuid5
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.secret_values import add_missing_secret_names
-from quorate.control.execution.specifications import cached_spec
-from quorate.control.groups.second_copy import RunningOn
+from quorate.control.execution.specs import cached_spec
+from quorate.control.groups.already_running import RunningOn
 from quorate.core.cluster_view import ClusterView
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import LocalValue, replace

@@ -8,7 +8,7 @@ from quorate.control.cluster import alert_receivers as alerts
 from quorate.control.cluster import checks
 from quorate.control.cluster import fence_devices as fencing
 from quorate.control.configuration.commands import MANAGED_BY, FileCommands, with_resets
-from quorate.control.configuration.present import desired_state, fence_entry, group_entry, receiver_entry, set_entry
+from quorate.control.configuration.export import desired_state, fence_entry, group_entry, receiver_entry, set_entry
 from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets
 from quorate.model import keys

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from functools import partial
 
 from quorate.control.configuration.commands import FileCommands, with_resets
-from quorate.control.configuration.present import resource_entry
+from quorate.control.configuration.export import resource_entry
 from quorate.control.execution.node_values import with_known_nodes, with_node_names
 from quorate.control.groups import checkpoints, resource_definition
 from quorate.core.cluster_view import ClusterView

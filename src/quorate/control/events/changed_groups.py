@@ -8,7 +8,7 @@ from typing import Final
 
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.clones import stored_id
 from quorate.schema.events import StoreChange
 
 CHANGES_KEPT: Final = 200

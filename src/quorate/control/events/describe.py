@@ -18,9 +18,9 @@ from quorate.core.incidents.planned_moves import moves_sentence
 from quorate.core.membership.quarantine import failures_of, quarantine_of
 from quorate.core.reasons import cause_sentence, format_reason, node_name, proof_sentence
 from quorate.model import keys
+from quorate.model.formatting import pluralize, readable
 from quorate.model.nodes import NodeIntent
 from quorate.model.resources.workload import Assignment, ResourceFlags, ResourceSpec, ResourceStatus, shown_state
-from quorate.model.shown_text import pluralize, readable
 
 
 class EventDetector:

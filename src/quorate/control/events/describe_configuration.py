@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from typing import Final
 
 from quorate.control.events.event import ClusterEvent
-from quorate.control.execution.specifications import cached_spec, spec_class_of
+from quorate.control.execution.specs import cached_spec, spec_class_of
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value

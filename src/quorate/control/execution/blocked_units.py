@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.unit_control import units_of
+from quorate.model.formatting import join_names
 from quorate.model.problems import Problem, warning
-from quorate.model.shown_text import join_names
 
 
 def blocked_unit_warnings(view: ClusterView, machines: str) -> list[Problem]:

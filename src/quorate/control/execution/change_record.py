@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from typing import Final, TypeVar
 
 from quorate.control.execution.change import Transaction, put
-from quorate.control.execution.specifications import cached_spec, object_change, spec_class_of, to_plain
+from quorate.control.execution.specs import cached_spec, object_change, spec_class_of, to_plain
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fault_domains import created_domains
 from quorate.model import keys

@@ -13,9 +13,9 @@ from typing import Final, Generic, TypeVar
 
 from quorate.control.execution.change import ChangeContext, Transaction
 from quorate.control.execution.change_record import with_previous_values
-from quorate.control.execution.clear_secrets import with_plaintext_warnings
+from quorate.control.execution.clone_rules import clone_problems
 from quorate.control.execution.context import Context
-from quorate.control.execution.copy_rules import clone_problems
+from quorate.control.execution.plaintext_secrets import with_plaintext_warnings
 from quorate.control.execution.resource_types import with_types_loaded
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Container
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.failover.copies import may_be_active
-from quorate.core.failover.first_data import CREATING, creates_initial_data
+from quorate.core.failover.clones import may_be_active
+from quorate.core.failover.initial_data import CREATING, creates_initial_data
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, error
-from quorate.model.resources.copies import instance_id, stored_id
+from quorate.model.resources.clones import instance_id, stored_id
 from quorate.model.resources.workload import (
     STOPPED_STATES,
     Assignment,

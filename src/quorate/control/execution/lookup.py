@@ -19,7 +19,7 @@ from quorate.model.incident import Incident, incident_sort_key
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error, quoted
 from quorate.model.records import Guard, guard
-from quorate.model.resources.copies import AT, instance_id, stored_id
+from quorate.model.resources.clones import AT, instance_id, stored_id
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
 from quorate.model.topology import NetworkSpec
 

@@ -7,7 +7,7 @@ from quorate.control.execution.group_state import assignment_of, is_group_offlin
 from quorate.control.execution.lookup import find_group, find_node, guard_intent, require
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.core.cluster_view import ClusterView
-from quorate.core.failover.replica_answers import replica_statuses, replicated_resource
+from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
 from quorate.core.placement.filters import requirements_of, violated_constraint
 from quorate.core.placement.replicas import durability_policy_of

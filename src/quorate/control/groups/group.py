@@ -20,7 +20,7 @@ from quorate.control.execution.lookup import (
 )
 from quorate.control.execution.names import name_problems, name_taken, rename_index_entry, unknown_name
 from quorate.control.groups.checkpoints import resource_data_deletions
-from quorate.control.groups.copies import clone_needed_problems, start_instance, stop_instance
+from quorate.control.groups.clone_instances import clone_needed_problems, start_instance, stop_instance
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.placement_warnings import placement_warnings
 from quorate.control.groups.requirements import (
@@ -30,10 +30,10 @@ from quorate.control.groups.requirements import (
     online_problems,
 )
 from quorate.control.groups.writes import change_group_intent
+from quorate.core.clones import working_nodes
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import working_nodes
 from quorate.core.failover.failed_check import failed_check_on
-from quorate.core.failover.replica_answers import replica_reports
+from quorate.core.failover.replica_reports import replica_reports
 from quorate.core.fencing.required_proof import missing_proof, missing_proofs_for_loss
 from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.filters import CONSTRAINT_CODES, INSTANCE_CODES, requirements_of, violated_constraint
@@ -42,13 +42,13 @@ from quorate.core.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import GROUP, fields_of, parse_common
+from quorate.model.formatting import readable
 from quorate.model.problems import Problem, Refused, error, has_errors, quoted, warning
 from quorate.model.records import Guard, Put, guard
-from quorate.model.resources.copies import instance_id, stored_id
+from quorate.model.resources.clones import instance_id, stored_id
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AcceptedLoss
 from quorate.model.resources.workload import GroupSpec, Move, Reason, wants_online
-from quorate.model.shown_text import readable
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.groups import NewGroup
 

@@ -18,7 +18,7 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.commits import missing_standbys_after_move
 from quorate.core.explain.remedies import steps_to_accept_group
 from quorate.core.failover.failed_check import failed_check_on
-from quorate.core.failover.replica_answers import replica_statuses, replicated_resource
+from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
 from quorate.core.placement.choose import placement_violation, rank_nodes
 from quorate.core.placement.replicas import is_primary_running
 from quorate.core.placement.state import PlacementState

@@ -14,14 +14,14 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.commits import eligible_standbys, remaining_standbys
 from quorate.core.explain.remedies import steps_to_bring_node_up
 from quorate.core.explain.replicas import ReplicaDescription, describe_replicas, failing_replicas
-from quorate.core.failover.replica_answers import replica_statuses, replicated_resource
+from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
 from quorate.core.placement.replicas import healthy_replicas, is_primary_running
 from quorate.core.reasons import node_name
 from quorate.model.base import replace
+from quorate.model.formatting import readable
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.resources.replication import ReplicaRequest
 from quorate.model.resources.workload import GroupSpec
-from quorate.model.shown_text import readable
 from quorate.schema.groups import ReplicaChoice
 
 

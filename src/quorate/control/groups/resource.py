@@ -10,7 +10,7 @@ from quorate.control.execution.group_state import assignment_of, resource_status
 from quorate.control.execution.lookup import find_instance_resource, find_resource, guard_group, guard_intent, require
 from quorate.control.execution.names import name_problems, name_taken
 from quorate.control.groups.checkpoints import resource_data_deletions
-from quorate.control.groups.copies import clone_needed_problems, require_single_instance
+from quorate.control.groups.clone_instances import clone_needed_problems, require_single_instance
 from quorate.control.groups.group import owner_problems
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import deletion_guards, deletion_problems, locked_problems, online_problems
@@ -19,12 +19,12 @@ from quorate.control.groups.writes import change_group_intent, change_resource_s
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
+from quorate.model.formatting import readable
 from quorate.model.problems import Problem, Refused, error, has_errors
 from quorate.model.records import Guard, Write
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.clones import stored_id
 from quorate.model.resources.dependency import providers
 from quorate.model.resources.workload import STOPPED_STATES, FailRequest, ResourceSpec, should_be_online, shown_state
-from quorate.model.shown_text import readable
 from quorate.schema.changes import NewName
 
 

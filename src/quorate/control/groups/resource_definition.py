@@ -19,6 +19,7 @@ from quorate.control.execution.names import name_problems, name_taken, type_prob
 from quorate.control.execution.node_values import with_known_nodes, with_node_names, with_node_numbers
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import with_secrets
+from quorate.control.groups.already_running import RunningOn, already_running_problems
 from quorate.control.groups.dependencies import (
     online_dependency_problems,
     resolve_dependency,
@@ -28,7 +29,6 @@ from quorate.control.groups.dependencies import (
 from quorate.control.groups.durability import durability_problems, unsatisfiable_problems
 from quorate.control.groups.replicated_disks import replicated_disk_problems
 from quorate.control.groups.requirements import plaintext_secret_problems, singleton_problems
-from quorate.control.groups.second_copy import RunningOn, already_running_problems
 from quorate.control.groups.secret_properties import secret_problems
 from quorate.control.groups.writes import change_resource_spec
 from quorate.core.cluster_view import ClusterView
@@ -48,7 +48,7 @@ from quorate.model.common_properties import (
 )
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import guard
-from quorate.model.resources.copies import instance_id
+from quorate.model.resources.clones import instance_id
 from quorate.model.resources.dependency import Expression
 from quorate.model.resources.node_values import AT, general_values, property_of, values_on
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyValue, TakesEffect

@@ -11,16 +11,16 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.group_state import assignment_of, resource_status
 from quorate.control.execution.lookup import find_instance_resource
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.control.groups.copies import require_single_instance
+from quorate.control.groups.clone_instances import require_single_instance
 from quorate.control.groups.maintenance import maintenance_end_s, maintenance_verb, request_problems
 from quorate.control.groups.writes import change_group_intent
 from quorate.core.cluster_view import ClusterView
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.model.base import replace
+from quorate.model.formatting import readable
 from quorate.model.maintenance import Maintenance, ResourceMaintenance
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.workload import GroupIntent, ResourceSpec, ResourceState, shown_state
-from quorate.model.shown_text import readable
 from quorate.schema.groups import MaintenanceRequest
 
 

@@ -15,15 +15,15 @@ from quorate.control.execution.lookup import (
     require,
 )
 from quorate.control.execution.wait import Condition, Outcome
-from quorate.control.groups.copies import require_single_instance
+from quorate.control.groups.clone_instances import require_single_instance
 from quorate.control.groups.group import owner_problems, start_group
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import locked_problems, online_problems
 from quorate.control.groups.resource import start_resource, with_dependents
 from quorate.control.groups.resource_maintenance import not_online_problems, without_maintenance
 from quorate.control.groups.writes import change_group_intent
+from quorate.core.clones import is_clone_instance
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_clone_instance
 from quorate.model.base import replace
 from quorate.model.problems import Refused, has_errors
 from quorate.model.resources.workload import STOPPED_STATES, FailRequest, GroupSpec, ResourceSpec, should_be_online

@@ -19,7 +19,7 @@ from quorate.model.base import replace
 from quorate.model.nodes import NodeIntent, NodeSpec
 from quorate.model.problems import Problem
 from quorate.model.records import Guard, Write, guard
-from quorate.model.resources.copies import instance_node, stored_id
+from quorate.model.resources.clones import instance_node, stored_id
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
 
 MAX_GUARDED_GROUPS: Final = 400

@@ -14,9 +14,9 @@ from typing import Final
 
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import read_store
-from quorate.control.execution.list_part import PageRequest
 from quorate.control.execution.lookup import find_group, find_resource, parse_uint
-from quorate.control.execution.specifications import object_change, spec_class_of, to_plain
+from quorate.control.execution.pagination import PageRequest
+from quorate.control.execution.specs import object_change, spec_class_of, to_plain
 from quorate.core.cluster_view import ClusterView
 from quorate.core.drills import drill_sentence
 from quorate.core.incidents.planned_moves import moves_sentence

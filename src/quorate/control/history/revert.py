@@ -17,7 +17,7 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import execute
-from quorate.control.execution.specifications import (
+from quorate.control.execution.specs import (
     cached_plain_spec,
     changed_fields,
     flatten,
@@ -28,9 +28,9 @@ from quorate.control.history.past_changes import ChangeHistory, RecordedChange, 
 from quorate.control.history.revert_steps import TargetState, revert_steps
 from quorate.core.cluster_view import ClusterView
 from quorate.model import keys
+from quorate.model.formatting import readable
 from quorate.model.history import Edit, Plain
 from quorate.model.problems import Problem, Refused, Severity, error, warning
-from quorate.model.shown_text import readable
 
 
 async def revert_change(

@@ -17,7 +17,7 @@ from quorate.control.cluster import properties as cluster
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.execution.lookup import interface_name
 from quorate.control.execution.secret_values import add_missing_secret_names
-from quorate.control.execution.specifications import cached_spec, from_plain
+from quorate.control.execution.specs import cached_spec, from_plain
 from quorate.control.groups import checkpoints, group_sets
 from quorate.control.groups import group as groups
 from quorate.control.groups import move_resource as resource_moves

@@ -19,8 +19,8 @@ from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.upgrade_order import pending_upgrade
 from quorate.core.reasons import node_name
 from quorate.model.change_id import change_id_time_s
+from quorate.model.formatting import pluralize
 from quorate.model.problems import Refused, error, quoted
-from quorate.model.shown_text import pluralize
 from quorate.schema.changes import Operation, OperationList, OperationVerb
 from quorate.schema.nodes import ResumeRequest
 

@@ -16,9 +16,9 @@ from quorate.core.membership.expulsion_limit import expulsion_budget
 from quorate.core.reasons import node_name, node_title, proof_sentence
 from quorate.core.unit_control import why_stop_is_needed
 from quorate.core.unmanaged import server_problems, servers_report
+from quorate.model.formatting import join_names, pluralize
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.units import unit_of
-from quorate.model.shown_text import join_names, pluralize
 
 
 def expulsion_limit_problems(context: ReadContext) -> list[Problem]:

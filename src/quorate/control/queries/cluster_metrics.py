@@ -16,8 +16,8 @@ from quorate.control.execution.read_context import ReadContext
 from quorate.control.queries.objects import node_state
 from quorate.control.queries.stale_data import STALE_AFTER_S
 from quorate.core.checks import check_report
+from quorate.core.clones import working_nodes
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import working_nodes
 from quorate.core.explain.replicas import backup_problems, describe_replicas
 from quorate.core.incidents.interruptions import interruption_cause
 from quorate.core.membership.versions import functional_level
@@ -25,7 +25,7 @@ from quorate.core.quorum.outlook import quorum_summary
 from quorate.core.reasons import node_name
 from quorate.model.availability import NOT_COUNTED
 from quorate.model.quorum.configuration import QUORUM_VOTER
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.clones import stored_id
 
 
 def exports_cluster_metrics(context: Context) -> bool:

@@ -32,8 +32,8 @@ from quorate.core.explain.group import Explanation, explain_group
 from quorate.core.explain.node import explain_node
 from quorate.core.explain.resource import explain_resource
 from quorate.core.reasons import node_name
+from quorate.model.formatting import join_names, pluralize, state_phrase
 from quorate.model.resources.workload import GroupState
-from quorate.model.shown_text import join_names, pluralize, state_phrase
 from quorate.schema.explanations import (
     CandidateView,
     ElsewhereView,

@@ -5,8 +5,8 @@
 
 from __future__ import annotations
 
-from quorate.control.execution.list_part import PageRequest
 from quorate.control.execution.lookup import find_group, find_incident, require
+from quorate.control.execution.pagination import PageRequest
 from quorate.control.execution.read_context import ReadContext, as_of, format_rfc3339
 from quorate.core.cluster_view import ClusterView
 from quorate.core.reasons import node_name

@@ -10,7 +10,6 @@ from collections.abc import Iterable
 from typing import assert_never
 
 from quorate.control.execution.group_state import assignment_of, shown_status, state_of_group, state_of_resource
-from quorate.control.execution.list_part import WHOLE_LIST, PageRequest, page_by_name
 from quorate.control.execution.lookup import (
     find_group_or_instance,
     find_instance_resource,
@@ -19,6 +18,7 @@ from quorate.control.execution.lookup import (
     require,
 )
 from quorate.control.execution.node_values import with_node_names
+from quorate.control.execution.pagination import WHOLE_LIST, PageRequest, page_by_name
 from quorate.control.execution.read_context import ReadContext, TypedReadContext, as_of, format_rfc3339
 from quorate.control.groups.group_sets import provider_name
 from quorate.control.groups.resource_definition import type_defaults
@@ -30,7 +30,7 @@ from quorate.control.queries.failures import (
 from quorate.control.queries.settings import view_settings
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.cluster_view import ClusterView
-from quorate.core.explain.copies import describe_instances
+from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.health_check import check_state_text
 from quorate.core.explain.replicas import describe_replicas
 from quorate.core.failover.limit import counted_failovers

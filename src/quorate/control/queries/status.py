@@ -85,9 +85,9 @@ from quorate.core.timing_advice import (
 )
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.common_properties import CLUSTER_PROPERTIES, values_of
+from quorate.model.formatting import join_names, pluralize
 from quorate.model.problems import Problem, Severity, error, warning
 from quorate.model.resources.database_jobs import with_group
-from quorate.model.shown_text import join_names, pluralize
 from quorate.schema.objects import ClusterStatus, GroupView, NetworkView, StoreView
 
 

@@ -19,11 +19,10 @@ from quorate.core.authority.compose_order import MembershipTasks, compose
 from quorate.core.authority.coordinator_handover import PARTITION_AFTER_SUSPICIONS, Handover
 from quorate.core.authority.failure_detection import Suspicions
 from quorate.core.authority.heartbeat_intervals import PeerTimings
-from quorate.core.authority.lease_alone import SingleNodeLease
 from quorate.core.authority.lease_change import LeaseChange
 from quorate.core.authority.messages import Order, Peer, Renewal, Report
-from quorate.core.authority.patience import SuspicionDelay
 from quorate.core.authority.renewal import apply_response, renew, renewal_from
+from quorate.core.authority.single_node_lease import SingleNodeLease
 from quorate.core.authority.step_context import (
     Outcome,
     Request,
@@ -34,6 +33,7 @@ from quorate.core.authority.step_context import (
     put_member,
     with_lease_times,
 )
+from quorate.core.authority.suspicion_delay import SuspicionDelay
 from quorate.core.authority.timings import Timings
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode

@@ -11,12 +11,12 @@ import shlex
 from collections.abc import Mapping
 
 from quorate.core.checks import check_obstacle
+from quorate.core.clones import is_clone_instance
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_clone_instance
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.arrival import Arrival, arrival_of
+from quorate.core.explain.clones import describe_instances, withdrawal_text
 from quorate.core.explain.commits import blocked_commits
-from quorate.core.explain.copies import describe_instances, withdrawal_text
 from quorate.core.explain.health_check import check_state_text, step_to_correct_check
 from quorate.core.explain.pending_decision import next_decisions_of
 from quorate.core.explain.remedies import (
@@ -31,7 +31,7 @@ from quorate.core.explain.replicas import failing_replicas
 from quorate.core.explain.resource import missing_providers, planned_restart
 from quorate.core.failover.decision import incarnation_of
 from quorate.core.failover.failback import failback_obstacles
-from quorate.core.failover.first_data import CREATING, creates_initial_data, initial_data_wait
+from quorate.core.failover.initial_data import CREATING, creates_initial_data, initial_data_wait
 from quorate.core.failover.limit import failover_limit, next_failover_s, reason_to_leave, recent_failovers
 from quorate.core.failover.lost_owner import wait_after_forming
 from quorate.core.failover.on_hold import HOLD_SETTING_CODES
@@ -43,8 +43,9 @@ from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import format_past_reason, format_reason, node_name, proof_sentence, resource_state_text
 from quorate.core.suspend_limits import suspend_obstacle
 from quorate.model.base import LocalValue
+from quorate.model.formatting import pluralize, time_span, times
 from quorate.model.messages.message import with_kind
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.clones import stored_id
 from quorate.model.resources.workload import (
     Assignment,
     GroupSpec,
@@ -55,7 +56,6 @@ from quorate.model.resources.workload import (
     should_be_online,
     wants_online,
 )
-from quorate.model.shown_text import pluralize, time_span, times
 
 MAX_INSTANCES_EXPLAINED = 3
 """The maximum number of broken instances for which the explanation of a cloned group gives remedies."""

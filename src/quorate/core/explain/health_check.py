@@ -7,7 +7,7 @@ import shlex
 
 from quorate.core.cluster_view import ClusterView
 from quorate.model.problems import Problem, warning
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.clones import stored_id
 from quorate.model.resources.health_check import CheckResult
 from quorate.model.resources.probation import check_id_of
 from quorate.model.resources.workload import ResourceSpec, ResourceStatus

@@ -8,8 +8,8 @@ explanation names the rule that excludes this node or prefers another node.
 from __future__ import annotations
 
 from quorate.core.authority.step_context import attestation_of
+from quorate.core.clones import is_clone_instance
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_clone_instance
 from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.arrival import arrival_of, departure_text
 from quorate.core.explain.pending_decision import next_decisions_of
@@ -21,9 +21,9 @@ from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.reasons import format_reason, node_name, proof_sentence
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.copies import instance_id
+from quorate.model.formatting import join_names, times
+from quorate.model.resources.clones import instance_id
 from quorate.model.resources.workload import Assignment, GroupSpec
-from quorate.model.shown_text import join_names, times
 
 
 class HostedGroup(LocalValue):

@@ -6,7 +6,7 @@ A step that loses data is proposed only if waiting cannot help.
 from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
-from quorate.core.failover.replica_answers import (
+from quorate.core.failover.replica_reports import (
     ReplicaReports,
     nodes_that_lost_data,
     replica_reports,

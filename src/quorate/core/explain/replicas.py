@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.commits import blocked_commits, eligible_standbys, missing_standbys
-from quorate.core.failover.replica_answers import replica_reports, replica_statuses, replicated_resource
+from quorate.core.failover.replica_reports import replica_reports, replica_statuses, replicated_resource
 from quorate.core.placement.replicas import (
     durability_policy_of,
     has_replica,
@@ -19,6 +19,7 @@ from quorate.core.placement.replicas import (
 )
 from quorate.core.reasons import node_name, node_title
 from quorate.model.base import LocalValue
+from quorate.model.formatting import join_names
 from quorate.model.resources.replication import (
     AGENT_TYPES,
     NO_DETAILS,
@@ -29,7 +30,6 @@ from quorate.model.resources.replication import (
     ReplicationRecord,
 )
 from quorate.model.resources.workload import Assignment, ResourceSpec
-from quorate.model.shown_text import join_names
 
 
 class ReplicaDescription(LocalValue, kw_only=True):

@@ -5,10 +5,10 @@ from __future__ import annotations
 import math
 import shlex
 
+from quorate.core.clones import is_clone_instance
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_clone_instance
 from quorate.core.decision_time import DecisionTime
-from quorate.core.explain.copies import withdrawal_text
+from quorate.core.explain.clones import withdrawal_text
 from quorate.core.explain.health_check import check_state_text, check_warnings, step_to_correct_check
 from quorate.core.explain.pending_decision import start_wait
 from quorate.core.failover.limit import next_failover_s
@@ -18,6 +18,7 @@ from quorate.core.group_run.restart_policy import retry_backoff_s
 from quorate.core.missing_types import different_versions
 from quorate.core.reasons import node_name
 from quorate.model.base import LocalValue
+from quorate.model.formatting import pluralize, time_span, times
 from quorate.model.maintenance import ResourceMaintenance
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import (
@@ -27,7 +28,6 @@ from quorate.model.resources.workload import (
     ResourceStatus,
     should_be_online,
 )
-from quorate.model.shown_text import pluralize, time_span, times
 
 
 class ResourceExplanation(LocalValue):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import DecisionResult, assignment_result, stop_assignment
-from quorate.core.failover.replica_answers import replicated_resource
+from quorate.core.failover.replica_reports import replicated_resource
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason

@@ -16,7 +16,7 @@ from quorate.core.failover.decide import decide
 from quorate.core.failover.decision import Decision, DecisionResult
 from quorate.core.placement.state import PlacementState
 from quorate.model.base import LocalValue, replace
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.clones import stored_id
 from quorate.model.resources.workload import GroupIntent
 
 

@@ -16,13 +16,13 @@ import math
 from functools import partial
 
 from quorate.core.checks import check_obstacle
+from quorate.core.clones import is_clone_instance
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_clone_instance
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover import failback as returning
 from quorate.core.failover.adopted_data import move_to_adopted_data
+from quorate.core.failover.clones import decide_instances, follow_instances
 from quorate.core.failover.companions import move_with_companions
-from quorate.core.failover.copies import decide_instances, follow_instances
 from quorate.core.failover.decision import (
     NO_CHANGE,
     DecisionResult,
@@ -32,7 +32,7 @@ from quorate.core.failover.decision import (
     stop_assignment,
 )
 from quorate.core.failover.failed_check import failed_check_on, leave_failing_node
-from quorate.core.failover.first_data import move_to_initial_data
+from quorate.core.failover.initial_data import move_to_initial_data
 from quorate.core.failover.limit import (
     MAX_BACKOFF_STEPS,
     failover_limit,

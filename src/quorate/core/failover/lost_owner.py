@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.authority.patience import MAX_SUSPICION_DELAY_S
+from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import DecisionResult, assignment_result, run_assignment
 from quorate.core.failover.on_hold import hold_or_preempt

@@ -17,7 +17,7 @@ from quorate.core.failover.decision import (
 )
 from quorate.core.failover.failed_check import failed_check_on
 from quorate.core.failover.limit import reason_to_leave
-from quorate.core.failover.replica_answers import replicated_resource
+from quorate.core.failover.replica_reports import replicated_resource
 from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.filters import CONSTRAINT_CODES, requirements_of, violated_constraint
 from quorate.core.placement.state import PlacementState

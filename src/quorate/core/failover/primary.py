@@ -21,7 +21,7 @@ from quorate.core.failover.decision import (
     run_assignment,
     stop_assignment,
 )
-from quorate.core.failover.replica_answers import (
+from quorate.core.failover.replica_reports import (
     STANDBY_REPORT_TIMEOUT_S,
     ReplicaReports,
     awaits_standbys,

@@ -14,8 +14,8 @@ from collections.abc import Iterable
 from typing import Final, Literal
 
 from quorate.core.authority.step_context import attestation_of
+from quorate.core.clones import is_clone_instance, working_nodes
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_clone_instance, working_nodes
 from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.batch import decide_batch, intent_after
 from quorate.core.failover.decide import decide

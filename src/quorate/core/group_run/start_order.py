@@ -16,13 +16,13 @@ from __future__ import annotations
 from collections import Counter
 from functools import cached_property
 
+from quorate.core.clones import instance_obstacle
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import instance_obstacle
 from quorate.core.decision_time import DecisionTime, FutureTimes
 from quorate.core.unit_control import uncontrolled_unit, units_of
 from quorate.core.unmanaged import unmanaged_obstacle
 from quorate.model.base import LocalValue
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.clones import stored_id
 from quorate.model.resources.workload import (
     CORE_GROUP,
     FAILED_STATES,

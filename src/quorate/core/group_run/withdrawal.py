@@ -10,11 +10,11 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.core.checks import checks_fixed_by_move, is_confirmed
+from quorate.core.clones import is_clone_instance, working_nodes
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_clone_instance, working_nodes
 from quorate.core.group_run.resource_run import ResourceRun
 from quorate.model.base import LocalValue
-from quorate.model.resources.copies import instance_id, stored_id
+from quorate.model.resources.clones import instance_id, stored_id
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec, should_be_online
 
 INGRESS_TYPES: Final = frozenset({"ip_address", "probe_port"})

@@ -22,7 +22,7 @@ from quorate.model import keys
 from quorate.model.availability import NOT_COUNTED, Interruption, InterruptionCause
 from quorate.model.base import LocalValue
 from quorate.model.lapses import Resumption
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.clones import stored_id
 from quorate.model.resources.workload import FAILED_STATES, GroupStatus, ResourceSpec, should_be_online, wants_online
 
 PLANNED_MOVE_CAUSES: Final = frozenset({"moved", "drained", "failback"})

@@ -13,9 +13,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from quorate.core.authority.patience import MAX_SUSPICION_DELAY_S
+from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
+from quorate.core.clones import is_clone_instance
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_clone_instance
 from quorate.core.failover.limit import counted_failovers, failover_limit
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.group_run.restart_policy import BACKOFF_RESET_S
@@ -33,12 +33,12 @@ from quorate.core.network.discovery import timings_of
 from quorate.core.reasons import format_reason, node_name, proof_sentence
 from quorate.model import keys
 from quorate.model.base import MutableState, replace
+from quorate.model.formatting import pluralize
 from quorate.model.incident import Incident
 from quorate.model.lapses import Resumption
 from quorate.model.membership import MemberRecord
-from quorate.model.resources.copies import AT
+from quorate.model.resources.clones import AT
 from quorate.model.resources.workload import FAILED_STATES, Assignment, GroupStatus, ResourceStatus, wants_online
-from quorate.model.shown_text import pluralize
 
 MAX_OPEN_S = 1800.0
 """After this time (seconds) an incident is closed even if some of its groups are not settled."""

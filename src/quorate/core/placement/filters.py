@@ -18,7 +18,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.checks import missing_label
-from quorate.core.copies import instance_obstacle, serving_nodes
+from quorate.core.clones import instance_obstacle, serving_nodes
 from quorate.core.missing_types import awaited_type, missing_type, types_to_check
 from quorate.core.occupancy import AFFINITY, ANTI_AFFINITY, ENFORCED_ANTI_AFFINITY
 from quorate.core.placement.readers import reader_obstacle, reads_replicas
@@ -26,7 +26,7 @@ from quorate.core.placement.replicas import replica_obstacle
 from quorate.core.placement.state import EVACUATION_CODES, PlacementState
 from quorate.core.unit_control import missing_unit, units_of
 from quorate.model.base import LocalValue
-from quorate.model.resources.copies import instance_node
+from quorate.model.resources.clones import instance_node
 from quorate.model.resources.workload import GroupSpec, Reason, ResourceSpec, wants_online
 
 INSTANCE_CODES: Final = frozenset({"copy_absent", "copy_failed", "copy_starts", "copy_stopped"})

@@ -13,7 +13,7 @@ writes one JSON line as soon as a probe's result is known:
 `sent_ms` is the boot time, which all nodes of a lab share. `result` is `ok` for status 200 and a complete body,
 `status` for any other status, `closed` if the connection closed early, and `limit` on timeout. For any other error, it
 is the errno name, such as `ECONNREFUSED`. `node` is the first word of the body. With `--query`, the service is a
-PostgreSQL server (`lab.probes.probe_answers`), and `result` can be `error`. After SIGTERM or SIGINT, the prober starts
+PostgreSQL server (`lab.probes.protocols`), and `result` can be `error`. After SIGTERM or SIGINT, the prober starts
 no new probe, waits until the open ones finish or time out, and exits with status 0.
 """
 
@@ -34,7 +34,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
-from quorate.lab.probes.probe_answers import ProbeProtocol, http_probe, postgresql_probe
+from quorate.lab.probes.protocols import ProbeProtocol, http_probe, postgresql_probe
 from quorate.runtime.clock import boot_time_s
 
 MAX_RESPONSE_BYTES: Final = 65536

@@ -22,7 +22,7 @@ from typing import Final
 
 from quorate.adapters.process.launcher import Launcher
 from quorate.lab.backends import is_stopped
-from quorate.lab.type_check.machine_picture import MachineItem, take_snapshot
+from quorate.lab.type_check.machine_snapshot import MachineItem, take_snapshot
 from quorate.lab.type_check.trial_context import LabContext
 from quorate.model.base import Value, decode, encode
 from quorate.model.problems import Refused
@@ -30,7 +30,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyForm,
 from quorate.model.resources.resource_type import KERNEL_ENFORCED_KINDS, complete_properties, secret_values
 from quorate.resource_host.facilities.address_table import RENEW_INTERVAL_S
 from quorate.resources import find_type
-from quorate.resources.loading.own_types import load_from
+from quorate.resources.loading.custom_types import load_from
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task
 from quorate.schema.resource_types import TypeCheck

@@ -15,7 +15,7 @@ from quorate.model.resources.properties import PropertyValue
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.addresses import HostedAddresses
 from quorate.resource_host.facilities.authority import DerivedCa
-from quorate.resource_host.facilities.holdings import HandlesClient
+from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.mounts import HostedMounts
 from quorate.resource_host.facilities.processes import HostedProcesses
 from quorate.resource_host.facilities.program_socket import ProgramSocket

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
+from quorate.model.common_properties.builders import PropertyClass
 from quorate.model.common_properties.cluster import CLUSTER, CLUSTER_PROPERTIES
-from quorate.model.common_properties.defining import PropertyClass
 from quorate.model.common_properties.groups import GROUP, GROUP_PROPERTIES, SET
 from quorate.model.common_properties.networks import INTERFACE, INTERFACE_PROPERTIES, NETWORK, NETWORK_PROPERTIES
 from quorate.model.common_properties.nodes import NODE, NODE_PROPERTIES
-from quorate.model.common_properties.reading import fields_of, find_common, parse_common, record_problems, values_of
+from quorate.model.common_properties.parsing import fields_of, find_common, parse_common, record_problems, values_of
 from quorate.model.common_properties.resources import RESOURCE, RESOURCE_PROPERTIES, RESOURCE_TYPE
 
 __all__ = [

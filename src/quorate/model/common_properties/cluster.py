@@ -6,7 +6,7 @@ from functools import partial
 from typing import Final
 
 from quorate.model.backup.checkpoint import MAX_CHECKPOINT_KIB
-from quorate.model.common_properties.defining import (
+from quorate.model.common_properties.builders import (
     DESCRIPTION,
     ID,
     NAME,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
-from quorate.model.common_properties.defining import (
+from quorate.model.common_properties.builders import (
     DESCRIPTION,
     STATE,
     PropertyClass,

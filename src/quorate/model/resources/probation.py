@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping
 from typing import Final
 
 from quorate.model.base import Value, encode
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.clones import stored_id
 from quorate.model.resources.node_values import general_values
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import ResourceSpec

@@ -161,7 +161,7 @@ class GroupSpec(Value, frozen=True, kw_only=True):
     reads_from: str = ""
     """The name of a group with replicas, from which the clients of this group read. Empty: none."""
     copies: int = 1
-    """The number of instances: on how many nodes the group runs concurrently (`model.resources.copies`)."""
+    """The number of instances: on how many nodes the group runs concurrently (`model.resources.clones`)."""
     needs_copy_of: tuple[str, ...] = ()
     """Names of the cloned groups that must have a working instance on the owner."""
     needs_checks: tuple[str, ...] = ()

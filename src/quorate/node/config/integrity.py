@@ -9,7 +9,7 @@ from __future__ import annotations
 import ssl
 from pathlib import Path
 
-from quorate.adapters.sealing import read_keyring_file
+from quorate.adapters.encryption import read_keyring_file
 from quorate.files import key_names
 from quorate.model.problems import Problem, error
 from quorate.node.config.identity import Identity, SavedCluster

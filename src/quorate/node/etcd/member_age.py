@@ -1,6 +1,6 @@
 """Keep an etcd member with a rolled-back disk from voting, and remember the other members' log positions.
 
-`core.quorum.member_age` decides whether a member may run. This module reads the member's last log position from disk
+`core.quorum.member_rollback` decides whether a member may run. This module reads the member's last log position from disk
 and reports it to the sentinel, which sends it in heartbeats. It also saves the positions from other nodes' heartbeats.
 After all nodes lose power, only the saved positions can reveal an outdated disk.
 """
@@ -13,9 +13,9 @@ from typing import Final
 
 from quorate.adapters.etcd.data_file import has_mismatched_wal
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.adapters.etcd.log_end import UnreadableWal, read_wal_end
+from quorate.adapters.etcd.wal import UnreadableWal, read_wal_end
 from quorate.core.authority.messages import Heard
-from quorate.core.quorum.member_age import (
+from quorate.core.quorum.member_rollback import (
     DifferentData,
     LogAhead,
     OlderLog,

@@ -29,7 +29,7 @@ def generate_keys(cluster_id: str, number: int) -> SharedKeys:
     """Generate a new set of the keys that all nodes share."""
     import os
 
-    from quorate.adapters import pki, sealing
+    from quorate.adapters import encryption, pki
 
     short = f"{cluster_id[:8]} {number}"
     nodes, users = pki.create_ca(f"Quorate nodes {short}"), pki.create_ca(f"Quorate users {short}")
@@ -40,7 +40,7 @@ def generate_keys(cluster_id: str, number: int) -> SharedKeys:
         user_authority=users.certificate.decode(),
         user_authority_key=users.key.decode(),
         heartbeat_key=os.urandom(key_names.HEARTBEAT_KEY_BYTES).hex(),
-        secret_key=sealing.new_key().decode(),
+        secret_key=encryption.new_key().decode(),
     )
 
 

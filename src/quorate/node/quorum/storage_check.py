@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from quorate.adapters.quorum_storage.opening import open_storage
+from quorate.adapters.quorum_storage.factory import open_storage
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.configuration import StorageKind
 from quorate.ports.quorum_storage import StorageLost

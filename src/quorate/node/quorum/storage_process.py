@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Final, Unpack
 
 from quorate.adapters.etcd.data_file import has_mismatched_wal
-from quorate.adapters.quorum_storage.opening import open_storage
+from quorate.adapters.quorum_storage.factory import open_storage
 from quorate.core.authority.timings import PROFILES
 from quorate.core.quorum.storage_claims import (
     ClaimStatus,

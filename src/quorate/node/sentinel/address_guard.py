@@ -14,9 +14,9 @@ from typing import Final
 
 from quorate.adapters.kernel.packet_filter import AddressGuard, GuardError, GuardMissing
 from quorate.node.hardening import log
-from quorate.node.sentinel.holdings import HandleRegistry
+from quorate.node.sentinel.handles import HandleRegistry
 from quorate.runtime.clock import boot_time_s
-from quorate.wire.holdings import AddressHandle
+from quorate.wire.handles import AddressHandle
 
 TABLE: Final = "quorate"
 

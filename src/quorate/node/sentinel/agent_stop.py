@@ -14,7 +14,7 @@ import signal
 from collections.abc import Iterable
 from typing import Final
 
-from quorate.files.start_notes import marker_path
+from quorate.files.start_markers import marker_path
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
 from quorate.node.sentinel.processes import Child, Children

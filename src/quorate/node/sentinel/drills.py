@@ -16,8 +16,8 @@ from typing import Final
 
 from quorate.adapters.kernel.packet_filter import GuardError, Isolation
 from quorate.node.hardening import log
-from quorate.node.sentinel.holdings import HandleRegistry, terminate_handle
-from quorate.wire.holdings import ProcessHandle
+from quorate.node.sentinel.handles import HandleRegistry, terminate_handle
+from quorate.wire.handles import ProcessHandle
 from quorate.wire.sentinel_channel import CarryOutDrill
 
 TABLE: Final = "quorate_drill"

@@ -26,12 +26,12 @@ from quorate.adapters.process import kernel
 from quorate.adapters.process.proc import children_of, state_of
 from quorate.core.authority.lease import Suspend
 from quorate.core.authority.messages import GroupLimit
-from quorate.files import control_groups
+from quorate.files import cgroups
 from quorate.files.unit_permissions import allow_start, forbid_start, permission_path
 from quorate.node.hardening import log
-from quorate.node.sentinel.holdings import HandleRegistry, close_and_reap, in_termination_order
+from quorate.node.sentinel.handles import HandleRegistry, close_and_reap, in_termination_order
 from quorate.runtime.clock import boot_time_s
-from quorate.wire.holdings import (
+from quorate.wire.handles import (
     AddressHandle,
     CgroupHandle,
     Holding,
@@ -107,7 +107,7 @@ class Freezer:
         self._kept = {group: self._resources_of.get(group, ()) for group in order.groups}
         with kernel.kill_deadline(order.by):
             self._frozen_at = boot_time_s()
-            if not control_groups.freeze(self._group, frozen=True):
+            if not cgroups.freeze(self._group, frozen=True):
                 raise CannotSuspend(f"{self._group} is gone, or another mount hides it")
             if boot_time_s() >= order.freeze_by:
                 raise CannotSuspend("this machine was too slow to freeze the resource hosts")
@@ -141,28 +141,28 @@ class Freezer:
             CHECK_INTERVAL_S if self._kept or not self._is_settled else SCAN_INTERVAL_S
         )  # nothing else could run
         directories = [self._group, *map(_directory_of, self._frozen_units)]
-        if thawed := next(filter(control_groups.is_thawed, directories), None):
+        if thawed := next(filter(cgroups.is_thawed, directories), None):
             raise CannotSuspend(f"somebody has thawed {thawed}")
         if self._is_settled:
             if now >= self._search_at:
                 self._search_at = now + SCAN_INTERVAL_S
-                self._require_nothing_outside(set(control_groups.processes_in(self._group)))
+                self._require_nothing_outside(set(cgroups.processes_in(self._group)))
             return
         self._terminate_others(
             [held for held, descriptor in list(self._terminating.items()) if self._is_due(held, descriptor)]
         )
-        if self._terminating or not all(map(control_groups.is_frozen, directories)):
+        if self._terminating or not all(map(cgroups.is_frozen, directories)):
             return
         self._stop_programs()  # a resource host may have acted until it was frozen
         self._remove_addresses()
         self._terminate_others(self._handles.held)
-        if not self._terminating and all(control_groups.is_frozen(_directory_of(held)) for held in self._frozen_units):
+        if not self._terminating and all(cgroups.is_frozen(_directory_of(held)) for held in self._frozen_units):
             self._is_settled, self._search_at = True, now + SCAN_INTERVAL_S
             self._on_settled(frozenset(self._kept))
 
     def _stop_programs(self) -> None:
         """Freeze the units of the suspended groups, and kill the programs of all others."""
-        inside = set(control_groups.processes_in(self._group))
+        inside = set(cgroups.processes_in(self._group))
         self._require_nothing_outside(inside)
         self._exclude([held for held in self._kept_handles() if not self._freeze(held, inside)])
         self._terminate_others([held for held in self._handles.held if isinstance(held, _PROGRAMS)])
@@ -186,7 +186,7 @@ class Freezer:
                     self._forbidden.add(held)
                     forbid_start(unit)
                 self._frozen_units.add(held)
-                return control_groups.freeze(_directory_of(held), frozen=True)
+                return cgroups.freeze(_directory_of(held), frozen=True)
             case _:
                 return False
 
@@ -196,7 +196,7 @@ class Freezer:
             raise CannotSuspend(f"process {left} has left the cgroup of its resource")
 
     def _runs_outside(self, pid: int) -> bool:
-        directory = control_groups.cgroup_directory_of(pid)
+        directory = cgroups.cgroup_directory_of(pid)
         return (
             directory is not None and not directory.is_relative_to(self._group) and state_of(pid) not in {"", "Z", "X"}
         )
@@ -249,17 +249,17 @@ class Freezer:
                 allow_start(unit.unit, unit.control_group)
             frozen_s = boot_time_s() - self._frozen_at
             self._page.record_suspension(frozen_s, (own for group in self._kept.values() for own in group))
-            control_groups.freeze(self._group, frozen=False)
+            cgroups.freeze(self._group, frozen=False)
             for unit in self._frozen_units:
-                control_groups.freeze(_directory_of(unit), frozen=False)
+                cgroups.freeze(_directory_of(unit), frozen=False)
         log(f"the lease is back after {frozen_s:.1f} s; groups that resume: {len(self._kept)}")
         self._forget()
 
     def kill_all(self) -> None:
         """Kill everything in the cgroup if it is frozen. The caller terminates the handles."""
-        if not control_groups.is_thawed(self._group) or self.is_frozen:
-            control_groups.kill_processes_in(self._group)
-            control_groups.freeze(self._group, frozen=False)  # a killed process runs no more user code
+        if not cgroups.is_thawed(self._group) or self.is_frozen:
+            cgroups.kill_processes_in(self._group)
+            cgroups.freeze(self._group, frozen=False)  # a killed process runs no more user code
         self._forget()
 
     def _forget(self) -> None:
@@ -270,7 +270,7 @@ class Freezer:
 
 
 def _directory_of(unit: UnitHandle) -> Path:
-    return control_groups.cgroup_directory(unit.control_group)
+    return cgroups.cgroup_directory(unit.control_group)
 
 
 def _on_interface(held: AddressHandle) -> InterfaceAddress:

@@ -22,9 +22,9 @@ from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import drop_priority, harden, log
 from quorate.node.sentinel import hand_over
 from quorate.node.sentinel.hand_over import BadHandOver, HandOver
-from quorate.node.sentinel.known_cluster import StartupConfig
 from quorate.node.sentinel.loop import SentinelLoop
 from quorate.node.sentinel.processes import STOP_SIGNALS, die_with_parent
+from quorate.node.sentinel.startup_config import StartupConfig
 from quorate.runtime.own_programs import python_module
 from quorate.wire import sentinel_channel as channel
 

@@ -17,16 +17,16 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Final
 
-from quorate.adapters.process.processor_wait import CpuWait
+from quorate.adapters.process.cpu_wait import CpuWait
 from quorate.core.authority.timings import Timings
-from quorate.files.control_groups import is_thawed
+from quorate.files.cgroups import is_thawed
 from quorate.node.config.paths import FilePaths
 from quorate.node.hardening import log
+from quorate.node.sentinel.handles_server import HandlesServer
 from quorate.node.sentinel.hang_detector import HangDetector
-from quorate.node.sentinel.holdings_server import HandlesServer
-from quorate.node.sentinel.process_rights import PrivilegeDropper
+from quorate.node.sentinel.node_cgroups import CgroupsUnavailable, create_node_cgroups
+from quorate.node.sentinel.privileges import PrivilegeDropper
 from quorate.node.sentinel.processes import DAEMON, HANG_LIMIT_S, HOST_PREFIX, Child, Children, ChildState
-from quorate.node.sentinel.processor_groups import CgroupsUnavailable, create_node_cgroups
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import python_module
 from quorate.runtime.proxy import Proxy

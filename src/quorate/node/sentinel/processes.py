@@ -19,9 +19,9 @@ from typing import Final
 
 from quorate.adapters.process import kernel
 from quorate.adapters.process.proc import state_of
-from quorate.files.growing_logs import MAX_LOG_BYTES, rotated_log
+from quorate.files.log_rotation import MAX_LOG_BYTES, rotated_log
 from quorate.node.hardening import log
-from quorate.node.sentinel.processor_groups import NodeCgroups, join_cgroup
+from quorate.node.sentinel.node_cgroups import NodeCgroups, join_cgroup
 from quorate.runtime.process_setup import (
     TOOLS_CGROUP,
     daemon_environment,

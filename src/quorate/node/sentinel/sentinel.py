@@ -30,20 +30,20 @@ from quorate.node.config.retired_state import archive_state, archived_states
 from quorate.node.hardening import harden, lock_for_process, log
 from quorate.node.sentinel.address_guard import SentinelAddressGuard
 from quorate.node.sentinel.agent_stop import AgentStopper
+from quorate.node.sentinel.daemon_connection import DaemonConnection
 from quorate.node.sentinel.drills import DrillRunner, peer_addresses
 from quorate.node.sentinel.fabric_routes import FabricRoutes
 from quorate.node.sentinel.freezer import Freezer
 from quorate.node.sentinel.hand_over import HandOver, Settings, ShutdownState
+from quorate.node.sentinel.handles import HandleRegistry, boot_id
+from quorate.node.sentinel.handles_server import HandlesServer
 from quorate.node.sentinel.heartbeat_sockets import AddressAnnouncer, HeartbeatSockets
-from quorate.node.sentinel.holdings import HandleRegistry, boot_id
-from quorate.node.sentinel.holdings_server import HandlesServer
-from quorate.node.sentinel.known_cluster import StartupConfig
 from quorate.node.sentinel.loop import Output, Send, SentinelLoop
 from quorate.node.sentinel.next_program import CONTINUE_OPTION, TRY_OPTION, Reexecutor, dry_run_resume, take_over
 from quorate.node.sentinel.node_processes import NodeProcesses
 from quorate.node.sentinel.path_reports import PathReporter
 from quorate.node.sentinel.processes import STOP_SIGNALS
-from quorate.node.sentinel.service_connection import DaemonConnection
+from quorate.node.sentinel.startup_config import StartupConfig
 from quorate.node.sentinel.watchdog import WatchdogFeeder
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.own_programs import RESTART_STATUS

@@ -18,8 +18,8 @@ from quorate.node.etcd.member_age import MemberAge
 from quorate.node.etcd.member_health import MemberHealthTask
 from quorate.node.etcd.port_check import PortCheck
 from quorate.node.keys.certificate_renewal import CertificateRenewalTask
+from quorate.node.keys.key_activation import KeyActivation
 from quorate.node.keys.key_replacement import KeyReplacementTask
-from quorate.node.keys.used_keys import KeyActivation
 from quorate.node.log_size import limit_log_sizes
 from quorate.node.quorum.quorum_resource import QuorumResourceTask
 from quorate.node.service.api_context import ApiContext
@@ -45,12 +45,12 @@ from quorate.node.tasks.incidents import IncidentTask
 from quorate.node.tasks.installed_version import watch_installed_version
 from quorate.node.tasks.leftovers import LeftoverTask
 from quorate.node.tasks.local_alerts import LocalAlertTask
-from quorate.node.tasks.local_copy import StoreSnapshotTask
 from quorate.node.tasks.monitor_heartbeats import MonitorHeartbeatTask
 from quorate.node.tasks.networks import NetworkTask
 from quorate.node.tasks.peer_reachability import PeerReachabilityTask
 from quorate.node.tasks.read_position import ReadPositionTask
 from quorate.node.tasks.retention import RetentionTask
+from quorate.node.tasks.store_snapshot import StoreSnapshotTask
 from quorate.node.tasks.type_reports import TypeReportTask
 from quorate.node.tasks.unit_control import UnitControlTask
 from quorate.node.tasks.unmanaged_servers import UnmanagedServerTask

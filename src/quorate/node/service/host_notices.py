@@ -15,7 +15,7 @@ from quorate.core.placement.replicas import possible_nodes
 from quorate.core.reasons import node_name
 from quorate.model import keys
 from quorate.model.resources.agents import is_agent
-from quorate.model.resources.copies import instance_id, instance_node, stored_id
+from quorate.model.resources.clones import instance_id, instance_node, stored_id
 from quorate.model.resources.dependency import alternatives, providers
 from quorate.model.resources.workload import ResourceSpec
 from quorate.node.service.decisions.loop import DaemonDecisions

@@ -26,7 +26,7 @@ from quorate.core.replication.adoption import Adopt
 from quorate.core.replication.durability import ActiveSetting, UseSetting
 from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, ReplicaState, Seal
 from quorate.model.base import replace
-from quorate.model.resources.copies import instance_id, stored_id
+from quorate.model.resources.clones import instance_id, stored_id
 from quorate.model.resources.replication import ALONE, CommitQuorum
 from quorate.model.resources.workload import STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
 from quorate.node.service.decisions.loop import DaemonDecisions

@@ -16,7 +16,7 @@ from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest, Violation
 from quorate.model.resources.units import unit_of
 from quorate.resources import BUILT_IN, UnknownType, find_manifest, find_type, is_agent, needs_subprocess
-from quorate.resources.loading.own_types import TypeUnusable, custom_type_names, read_manifest_of_code
+from quorate.resources.loading.custom_types import TypeUnusable, custom_type_names, read_manifest_of_code
 from quorate.runtime.disk_work import DiskExecutor
 from quorate.runtime.threads import is_in_event_loop
 

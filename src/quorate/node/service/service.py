@@ -14,9 +14,9 @@ import signal
 import sys
 
 from quorate.adapters.alerts import RealAlertSender
+from quorate.adapters.encryption import read_keyring_file
 from quorate.adapters.fencing import InstalledAgents
 from quorate.adapters.process.proc import received_packets
-from quorate.adapters.sealing import read_keyring_file
 from quorate.model.problems import Refused
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.member import LocalMember
@@ -41,10 +41,10 @@ from quorate.node.service.peers import PeerEndpoints
 from quorate.node.service.problems import NodeProblems
 from quorate.node.service.program_requests import ProgramRequests
 from quorate.node.service.reactions import Reactions
-from quorate.node.service.replication import Watcher
 from quorate.node.service.run_loop import RunLoop
 from quorate.node.service.sentinel_connection import SentinelConnection, SentinelDispatcher
 from quorate.node.service.shutdown import Shutdown
+from quorate.node.service.watcher import Watcher
 from quorate.runtime.clock import boot_time_s
 
 

@@ -22,7 +22,7 @@ from quorate.control.execution.secret_values import SecretHolder, secret_binding
 from quorate.core.cluster_view import ClusterView
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Refused, error, quoted
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.clones import stored_id
 from quorate.model.resources.units import unit_of
 from quorate.model.resources.workload import ResourceSpec
 from quorate.model.secret_mask import LONG_BYTES, SecretMask

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Final, cast
 
 from quorate.adapters import pki
-from quorate.adapters.profiles import ClientContext, save_context
+from quorate.adapters.contexts import ClientContext, save_context
 from quorate.control.cluster.core_group import change_address
 from quorate.control.execution.change import ChangeContext
 from quorate.control.execution.names import name_problems, name_taken, unknown_name

@@ -4,7 +4,7 @@ Other checkpoints are stored unencrypted. The key is derived from the newest key
 nodes have. The ciphertext is bound to its resource and checkpoint. After a key replacement, the content has another
 digest, so the checkpoint is saved again.
 
-The cipher module (`adapters.sealing`) is imported for the first secret checkpoint, because it takes 10 MB that most
+The cipher module (`adapters.encryption`) is imported for the first secret checkpoint, because it takes 10 MB that most
 daemons never need.
 """
 
@@ -36,13 +36,13 @@ class CheckpointCipher:
         """
         if not checkpoint.secret:
             return hashlib.sha256(packed).hexdigest(), packed
-        from quorate.adapters import sealing
+        from quorate.adapters import encryption
 
         try:
-            key = sealing.read_keyring_file(self._key_file).derived_keys()[0]
+            key = encryption.read_keyring_file(self._key_file).derived_keys()[0]
         except CannotDecrypt as problem:
             raise OSError(str(problem)) from problem
-        return sealing.keyed_digest(key, packed), sealing.seal(key, packed, f"{resource}/{checkpoint.id}")
+        return encryption.keyed_digest(key, packed), encryption.seal(key, packed, f"{resource}/{checkpoint.id}")
 
     def decrypt(self, stored: StoredCheckpoint, resource: str, checkpoint: Checkpoint) -> bytes:
         """Return the packed file tree from the stored content of a checkpoint. Raises CheckpointUnusable."""
@@ -51,13 +51,13 @@ class CheckpointCipher:
             if hashlib.sha256(packed).hexdigest() != stored.state.digest:
                 raise CheckpointUnusable("the stored data do not match their checksum")
             return packed
-        from quorate.adapters import sealing
+        from quorate.adapters import encryption
 
         why = ""
         try:
-            for key in sealing.read_keyring_file(self._key_file).derived_keys():
+            for key in encryption.read_keyring_file(self._key_file).derived_keys():
                 with contextlib.suppress(CannotDecrypt):
-                    return sealing.decrypt(key, packed, f"{resource}/{checkpoint.id}")
+                    return encryption.decrypt(key, packed, f"{resource}/{checkpoint.id}")
         except CannotDecrypt as problem:
             why = str(problem)
         raise CheckpointUnusable(why or "it was encrypted in another cluster or for another object, or it is damaged")

@@ -18,7 +18,7 @@ from quorate.model import keys
 from quorate.model.backup.checkpoint import CHUNK_BYTES, CheckpointState
 from quorate.model.base import CorruptData, LocalValue, decode, encode, replace
 from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.clones import stored_id
 from quorate.ports.store import Store
 
 READ_TIMEOUT_S: Final = 5.0

@@ -20,7 +20,7 @@ from quorate.model import keys
 from quorate.model.base import MutableState, encode
 from quorate.model.problems import Problem, error, quoted
 from quorate.model.records import Absent, Guard, Put, Unchanged
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.clones import stored_id
 from quorate.model.resources.group_data import GroupData, StoredValue, read_group_data
 from quorate.node.context import NodeContext
 from quorate.node.tasks.checkpoint_store import owner_guards

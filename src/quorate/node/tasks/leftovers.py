@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable
 from typing import Final
 
 from quorate.core.leftovers import resources_to_probe
-from quorate.files.start_notes import noted_resources
+from quorate.files.start_markers import noted_resources
 from quorate.model import keys
 from quorate.node.context import NodeContext
 from quorate.node.tasks.reports import Waker

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Final
 
-from quorate.adapters.sealing import Keyring
+from quorate.adapters.encryption import Keyring
 from quorate.control.local_time import format_moment
 from quorate.control.queries.stale_data import STALE_AFTER_S, STORE_OUTAGE_CODES
 from quorate.core.alerts import Phase, alert_of, with_result
@@ -26,7 +26,7 @@ from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.tasks.alerts import TICK_S, build_message, cluster_name, deliver
-from quorate.node.tasks.local_copy import read_store_snapshot
+from quorate.node.tasks.store_snapshot import read_store_snapshot
 from quorate.ports.alerts import AlertSender
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding

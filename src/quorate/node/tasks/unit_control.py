@@ -15,7 +15,7 @@ from quorate.adapters.systemd import SystemdFailed
 from quorate.files.unit_permissions import install_drop_ins, permission_path
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.resources.unit_forms import UnitAnalysis
+from quorate.model.resources.unit_analysis import UnitAnalysis
 from quorate.model.resources.units import UnitsStatus, UnitState, is_needed_by_machine, unit_of
 from quorate.model.resources.workload import wants_online
 from quorate.node.context import NodeContext

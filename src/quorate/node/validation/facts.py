@@ -20,7 +20,7 @@ from typing import Final
 
 from quorate.adapters.kernel.interfaces import InterfaceAddress, Link, has_strict_rp_filter, links_and_addresses
 from quorate.adapters.kernel.neighbours import Neighbours
-from quorate.adapters.process.first_process import PERL
+from quorate.adapters.process.init_process import PERL
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.versions import LOWEST_RELEASE, RELEASE

@@ -20,7 +20,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from typing import Final, cast
 
-from quorate.node.validation.dialogue import HeardProbe, HeardProbes
+from quorate.node.validation.protocol import HeardProbe, HeardProbes
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.schema.probes import ProbePlan, SentProbe, SentProbes

@@ -1,6 +1,6 @@
 """Keep a witness host's etcd member from voting with a rolled-back disk (decision 0130).
 
-`core.quorum.member_age` decides whether the member may start, as on a node. Nodes exchange log positions in heartbeats;
+`core.quorum.member_rollback` decides whether the member may start, as on a node. Nodes exchange log positions in heartbeats;
 a witness host has none, so it uses the nodes' API. While its member runs, it reports the log position to every node.
 Before the member starts, it queries every node for the newest position.
 """
@@ -17,7 +17,7 @@ from quorate.adapters.etcd.errors import EtcdError
 from quorate.api.forwarding import Forwarder
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.core.authority.messages import Heard, Peer
-from quorate.core.quorum.member_age import StartDecision, decide_start, detect_local_rollback, reason_to_stop
+from quorate.core.quorum.member_rollback import StartDecision, decide_start, detect_local_rollback, reason_to_stop
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.quorum.member_log import MemberLog

@@ -19,12 +19,12 @@ from quorate.adapters import pki
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.data_file import has_mismatched_wal
 from quorate.adapters.etcd.errors import EtcdError
-from quorate.adapters.etcd.log_end import UnreadableWal, read_wal_end
 from quorate.adapters.etcd.messages import Member, RangeRequest
 from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable, parse_versions
 from quorate.adapters.etcd.program import MemberSettings, MemberTls, command
+from quorate.adapters.etcd.wal import UnreadableWal, read_wal_end
 from quorate.adapters.etcd.watching import range_end
-from quorate.api.listeners.unidentified_connections import (
+from quorate.api.listeners.unauthenticated import (
     UnauthenticatedConnections,
     abort,
     serve_tls,
@@ -38,7 +38,7 @@ from quorate.client.known_servers import KnownServers
 from quorate.control.nodes.join_witness import witnessed_node
 from quorate.core.authority.timings import PROFILES
 from quorate.core.membership.etcd_versions import version_change_problems
-from quorate.core.quorum.member_age import OlderLog
+from quorate.core.quorum.member_rollback import OlderLog
 from quorate.core.quorum.witness_host import (
     CreateMember,
     ListedMember,

@@ -27,13 +27,13 @@ from quorate.adapters.kernel.interfaces import (
 from quorate.adapters.kernel.neighbours import ANNOUNCE_AFTER_S
 from quorate.adapters.kernel.static_routes import StaticRoute
 from quorate.resource_host.facilities.address_table import AddressTable
-from quorate.resource_host.facilities.holdings import HandlesClient
+from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.outages import OutageDetector
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_supervised, start_task
 from quorate.sdk.facilities import SHORT_FAULT_MS, Addresses, FacilityError, HoldRefused, NoInterface, ServiceAddress
-from quorate.wire.holdings import AddressHandle
+from quorate.wire.handles import AddressHandle
 
 ANNOUNCE_INTERVAL_S: Final = 60.0
 """The interval between announcements. A neighbor may have learned a wrong MAC address without any sign here."""

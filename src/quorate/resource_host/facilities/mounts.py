@@ -30,8 +30,8 @@ from quorate.files.paths import locate_file
 from quorate.files.unmounting import unmount_all, with_submounts
 from quorate.model.base import encode
 from quorate.resource_host.facilities.device_names import find_device
-from quorate.resource_host.facilities.disk_watch import DiskMonitor
-from quorate.resource_host.facilities.holdings import HandlesClient
+from quorate.resource_host.facilities.disk_monitor import DiskMonitor
+from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.stored_values import refusal_message
 from quorate.resource_host.outages import OutageDetector
 from quorate.runtime.child_programs import ChildProgram
@@ -41,7 +41,7 @@ from quorate.runtime.tasks import start_task
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.mounts import DeviceMissing, DiskTaken, MountedElsewhere, MountFailed, Mounts
-from quorate.wire.holdings import FileSystemHandle, NetworkFileSystemHandle, ReplicatedDiskHandle
+from quorate.wire.handles import FileSystemHandle, NetworkFileSystemHandle, ReplicatedDiskHandle
 from quorate.wire.program_requests import DISKS, DONE, ProgramAnswer, ProgramRequest
 
 PROGRAM_TIMEOUT_S: Final = 86_400.0

@@ -21,10 +21,10 @@ from quorate.adapters.process.launcher import ExitStatus, Launcher, LaunchSpec, 
 from quorate.adapters.process.proc import start_time_ticks
 from quorate.adapters.process.sandbox import LaunchFailed
 from quorate.adapters.process.sandbox import Sandbox as LaunchedSandbox
-from quorate.adapters.program_groups import Limits, LimitsUnavailable, ProgramCgroup, initial_controllers
-from quorate.resource_host.facilities.holdings import HandlesClient
+from quorate.adapters.program_cgroups import Limits, LimitsUnavailable, ProgramCgroup, initial_controllers
+from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.program_socket import ProgramSocket
-from quorate.resource_host.facilities.sandbox_place import sandbox_parent_cgroup
+from quorate.resource_host.facilities.sandbox_cgroup import sandbox_parent_cgroup
 from quorate.runtime.overriding import override
 from quorate.runtime.process_setup import resource_environment
 from quorate.runtime.tasks import start_task
@@ -40,7 +40,7 @@ from quorate.sdk.facilities import (
     RunningProgram,
     Sandbox,
 )
-from quorate.wire.holdings import CgroupHandle, Holding, ProcessHandle
+from quorate.wire.handles import CgroupHandle, Holding, ProcessHandle
 
 
 class HostedProgram(RunningProgram):

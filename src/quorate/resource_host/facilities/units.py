@@ -23,17 +23,17 @@ from typing import Final
 
 from quorate.adapters import systemd
 from quorate.adapters.systemd import SystemdFailed, UnitStatus
-from quorate.files.control_groups import cgroup_directory, freeze, processes_in
+from quorate.files.cgroups import cgroup_directory, freeze, processes_in
 from quorate.files.unit_permissions import allow_start, forbid_start, stop_list_path, write_stop_list
-from quorate.model.resources.unit_forms import UnitAnalysis
-from quorate.resource_host.facilities.holdings import HandlesClient
+from quorate.model.resources.unit_analysis import UnitAnalysis
+from quorate.resource_host.facilities.handles import HandlesClient
 from quorate.resource_host.facilities.unit_stop import stop_completely
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.overriding import override
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import HoldRefused
 from quorate.sdk.units import UnitFailed, UnitMissing, Units
-from quorate.wire.holdings import UnitHandle
+from quorate.wire.handles import UnitHandle
 
 MIN_POLL_INTERVAL_S: Final = 0.005
 """The initial delay before systemd is queried after a process of a unit has exited. It grows up to

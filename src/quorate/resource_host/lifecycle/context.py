@@ -11,17 +11,17 @@ import contextlib
 from collections.abc import Mapping
 from typing import Final, Protocol
 
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.clones import stored_id
 from quorate.model.resources.properties import PropertyForm, PropertyValue, check_value
 from quorate.model.resources.resource_type import DISK_KINDS
 from quorate.model.secret import Secret, resource_binding
 from quorate.model.secret_rule import secret_parts
 from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
-from quorate.resource_host.facilities.of_resource import Facilities
-from quorate.resource_host.known_secrets import SecretRegistry
+from quorate.resource_host.facilities.bundle import Facilities
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.calls import CallTable
 from quorate.resource_host.lifecycle.program_reports import ProgramReports
+from quorate.resource_host.secret_registry import SecretRegistry
 from quorate.resource_host.type_code import RateLimiter, safe_text
 from quorate.runtime.overriding import override
 from quorate.runtime.threads import in_thread

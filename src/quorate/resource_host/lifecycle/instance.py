@@ -19,18 +19,18 @@ from quorate.model.resources.agents import is_agent
 from quorate.model.resources.properties import PropertyValue, TakesEffect
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.secret import Secret
-from quorate.resource_host.facilities.of_resource import Facilities
-from quorate.resource_host.facilities.start_notes import AgentAction, StartMarkers
+from quorate.resource_host.facilities.bundle import Facilities
+from quorate.resource_host.facilities.start_markers import AgentAction, StartMarkers
 from quorate.resource_host.lifecycle import phases, state_machine
 from quorate.resource_host.lifecycle.context import LOG_RATE_LIMIT, ContextHost, InstanceContext
 from quorate.resource_host.lifecycle.health_check import OUTAGE_RETRY_S, PeriodicCheck
+from quorate.resource_host.lifecycle.notifications import Notification, notifications_for
 from quorate.resource_host.lifecycle.program_reports import ProgramReports
 from quorate.resource_host.lifecycle.replica import HostedReplica
 from quorate.resource_host.lifecycle.safe_paths import SafePaths
-from quorate.resource_host.lifecycle.short_faults import start_with_retry
+from quorate.resource_host.lifecycle.start_retry import start_with_retry
+from quorate.resource_host.lifecycle.terminator import Terminator
 from quorate.resource_host.lifecycle.type_calls import NEVER_S, TypeCalls
-from quorate.resource_host.lifecycle.type_end import Terminator
-from quorate.resource_host.lifecycle.type_notices import Notification, notifications_for
 from quorate.resource_host.outages import OutageDetector
 from quorate.resource_host.type_code import RateLimiter, call_type, safe_text
 from quorate.runtime.clock import boot_time_s, paused_s, running_time_s

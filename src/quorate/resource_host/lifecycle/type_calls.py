@@ -13,8 +13,8 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Itera
 from typing import Any, Final, TypeVar
 
 from quorate.model.resources.resource_type import NEVER_MS
-from quorate.resource_host.known_secrets import MAX_LOG_LENGTH
 from quorate.resource_host.lifecycle.calls import CallTable
+from quorate.resource_host.secret_registry import MAX_LOG_LENGTH
 from quorate.resource_host.type_code import call_type, safe_text
 from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import LogLevel, ResourceFailed, ResourceProblem

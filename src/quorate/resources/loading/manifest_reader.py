@@ -6,7 +6,7 @@ import os
 import sys
 
 from quorate.model.base import encode
-from quorate.resources.loading.own_types import ManifestResult, TypeUnusable, manifest_in_code, versioned_manifest
+from quorate.resources.loading.custom_types import ManifestResult, TypeUnusable, manifest_in_code, versioned_manifest
 
 
 def main() -> None:

@@ -12,8 +12,13 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.resources.postgresql.backup_properties import archive_settings
+from quorate.resources.postgresql.managed_settings import (
+    FIXED_SETTINGS,
+    LOCAL_SESSION,
+    RECEIVER_SESSION,
+    SESSION_SETTINGS,
+)
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.own_settings import FIXED_SETTINGS, LOCAL_SESSION, RECEIVER_SESSION, SESSION_SETTINGS
 from quorate.resources.postgresql.tls import (
     CERTIFICATE_FILE,
     HBA_METHODS,

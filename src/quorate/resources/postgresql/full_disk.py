@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import Final, Literal
 
-from quorate.resources.postgresql.folders import Directories
+from quorate.resources.postgresql.directories import Directories
 from quorate.resources.postgresql.server import Server
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
 

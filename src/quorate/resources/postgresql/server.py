@@ -19,8 +19,8 @@ from typing import Final, Literal
 from quorate.resources.existing_data import require_no_server
 from quorate.resources.long_steps import wait_with_progress, with_timeout
 from quorate.resources.postgresql.configuration import MAIN_CONF, SOCKET_DIRECTORY, fixed_values, local_conninfo
+from quorate.resources.postgresql.managed_settings import MANAGED_SETTINGS
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.own_settings import MANAGED_SETTINGS
 from quorate.resources.postgresql.positions import STANDBY_LIMITS, ControlData, parse_control_data
 from quorate.resources.postgresql.session import QueryFailed, Row, Session
 from quorate.resources.postgresql.statements import IS_PAUSED, NO_TRANSACTION_TIMEOUT

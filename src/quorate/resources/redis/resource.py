@@ -21,10 +21,10 @@ from quorate.model.resources.resource_type import Manifest
 from quorate.resources.existing_data import foreign_database_error, no_data_error
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.program_checks import check_program
-from quorate.resources.redis.changeover import TlsMigration
 from quorate.resources.redis.manifest import MANIFEST, Settings
 from quorate.resources.redis.server import NO_STATE_ERROR, CommandFailed, Server, server_ports
 from quorate.resources.redis.state import RedisState
+from quorate.resources.redis.tls_migration import TlsMigration
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.overriding import override
 from quorate.sdk.replicated_type import Replica, ReplicaPosition, ReplicatedType

@@ -17,8 +17,8 @@ import msgspec
 
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, ResourceClass
+from quorate.resources.one_shot import run_one_shot
 from quorate.resources.packages import install_hint
-from quorate.resources.single_calls import run_one_shot
 from quorate.resources.storage.disk_reservation import RESERVATION, ReservationMode, reserve
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import read_script, shell_command

@@ -20,7 +20,7 @@ import msgspec
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.resources.shared_properties import number_property, port_property
-from quorate.resources.storage.shared_folder import ADDRESS, DIRECTORY, READ_ONLY, FileShare
+from quorate.resources.storage.file_share import ADDRESS, DIRECTORY, READ_ONLY, FileShare
 from quorate.runtime.overriding import override
 from quorate.sdk.resource_type import CannotComeOnlineHere
 

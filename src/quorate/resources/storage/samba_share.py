@@ -16,7 +16,7 @@ import msgspec
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import Manifest, Timeouts
 from quorate.resources.shared_properties import port_property
-from quorate.resources.storage.shared_folder import ADDRESS, DIRECTORY, READ_ONLY, FileShare
+from quorate.resources.storage.file_share import ADDRESS, DIRECTORY, READ_ONLY, FileShare
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import ShellScript, read_script
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from quorate.model.base import LocalValue
-from quorate.model.shown_text import capitalized, pluralize, readable
+from quorate.model.formatting import capitalized, pluralize, readable
 from quorate.output.availability import downtime_text, duration_text, uptime_text
 from quorate.schema.availability import AvailabilityList, GroupAvailabilityView
-from quorate.web.pages.long_lists import MAX_ROWS
+from quorate.web.pages.pagination import MAX_ROWS
 
 
 class AvailabilityRow(LocalValue):

@@ -8,11 +8,11 @@ from typing import Final
 
 from quorate.model.base import LocalValue
 from quorate.model.drills import ACTIVE, DrillKind, DrillState
-from quorate.model.shown_text import capitalized, pluralize, seconds
+from quorate.model.formatting import capitalized, pluralize, seconds
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.drills import DrillList, DrillView
 from quorate.web.pages.dialog import Dialog, Field, Form
-from quorate.web.pages.long_lists import MAX_ROWS
+from quorate.web.pages.pagination import MAX_ROWS
 
 SCHEDULE_SETTINGS: Final = "drill_interval_days,drill_hour,drill_kind"
 """The settings for scheduled drills, as listed in the path of their dialog."""

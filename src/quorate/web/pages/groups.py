@@ -9,20 +9,20 @@ from typing import Final
 from quorate.model.base import LocalValue
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import NEVER_MS
+from quorate.output.badges import Badge, group_badge, resource_badge
 from quorate.output.changes import ChangeLine, latest_lines, taken_offline_text
 from quorate.output.cluster_summary import ClusterSummary, for_display, groups_at_risk, is_served, next_owners
-from quorate.output.copies import location_text
+from quorate.output.instances import location_text
 from quorate.output.replicas import lag_text, notes_of
-from quorate.output.signs import Badge, group_badge, resource_badge
 from quorate.output.times import DAY_S
 from quorate.schema.dependencies import DependencyView, GroupDependencies
 from quorate.schema.explanations import GroupExplanation
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentList
 from quorate.schema.objects import CloneInstanceView, GroupView, NodeView, PlacesList, ReplicationView, ResourceView
-from quorate.web.pages.long_lists import MAX_ROWS
+from quorate.web.pages.pagination import MAX_ROWS
+from quorate.web.pages.problem_panel import LogExcerpt, ProblemPanel, group_panel
 from quorate.web.pages.settings import format_value
-from quorate.web.pages.trouble import LogExcerpt, ProblemPanel, group_panel
 
 MAX_COLUMNS: Final = 16
 _PLACEMENT: Final = {

@@ -5,16 +5,16 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.shown_text import pluralize
+from quorate.model.formatting import pluralize
+from quorate.output.badges import Badge, group_badge, node_badge
 from quorate.output.changes import ChangeLine, latest_lines
 from quorate.output.cluster_summary import ClusterSummary, node_losses
-from quorate.output.signs import Badge, group_badge, node_badge
 from quorate.schema.explanations import NodeExplanation
 from quorate.schema.fencing import FenceDeviceList
 from quorate.schema.history import PastChanges
 from quorate.schema.objects import InterfaceList, InterfaceView, NodeView
 from quorate.schema.previews import LossView
-from quorate.web.pages.trouble import ProblemPanel, node_panel
+from quorate.web.pages.problem_panel import ProblemPanel, node_panel
 
 MAX_NAMES: Final = 5
 """Longer lists of groups with the same reason are shown only as a count."""

@@ -7,8 +7,9 @@ from collections.abc import Set as AbstractSet
 from typing import Final
 
 from quorate.model.base import LocalValue, replace
+from quorate.model.formatting import capitalized, join_names, pluralize
 from quorate.model.problems import Problem, Severity
-from quorate.model.shown_text import capitalized, join_names, pluralize
+from quorate.output.badges import group_badge, node_badge
 from quorate.output.changes import ChangeLine, latest_lines, taken_offline_text
 from quorate.output.cluster_summary import (
     ClusterSummary,
@@ -23,11 +24,10 @@ from quorate.output.cluster_summary import (
     without_failover_target,
 )
 from quorate.output.incidents import outcome
-from quorate.output.signs import group_badge, node_badge
 from quorate.schema.history import PastChanges
 from quorate.schema.incidents import IncidentView
 from quorate.schema.objects import ClusterStatus, GroupView, NodeView
-from quorate.web.pages.trouble import is_about_resources
+from quorate.web.pages.problem_panel import is_about_resources
 
 MAX_NODES: Final = 16
 MAX_GROUPS: Final = 200

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from quorate.model.base import LocalValue
+from quorate.output.badges import Badge, resource_badge
 from quorate.output.changes import ChangeLine, change_lines
 from quorate.output.cluster_summary import ClusterSummary
-from quorate.output.signs import Badge, resource_badge
 from quorate.schema.dependencies import ImpactView
 from quorate.schema.explanations import ResourceExplanation
 from quorate.schema.history import PastChanges
 from quorate.schema.objects import ResourceView
+from quorate.web.pages.problem_panel import LogExcerpt, ProblemPanel, resource_panel
 from quorate.web.pages.settings import format_value, label
-from quorate.web.pages.trouble import LogExcerpt, ProblemPanel, resource_panel
 
 
 class ResourcePage(LocalValue):

@@ -15,8 +15,8 @@ from quorate.core.authority.failure_detection import Suspicion, Suspicions
 from quorate.core.authority.lease_change import LeaseChange
 from quorate.core.authority.membership import Membership, MembershipStep
 from quorate.core.authority.messages import Peer, Renewal, Report
-from quorate.core.authority.patience import SuspicionDelay
 from quorate.core.authority.step_context import CommitRequest, Outcome, Request, Responded, StepContext
+from quorate.core.authority.suspicion_delay import SuspicionDelay
 from quorate.core.authority.timings import LeaseTimes
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace

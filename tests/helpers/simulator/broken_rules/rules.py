@@ -11,7 +11,7 @@ from quorate.core.authority.failure_detection import Suspicions
 from quorate.core.authority.lease import Lease
 from quorate.core.authority.lease_change import LeaseChange
 from quorate.core.authority.membership import Membership
-from quorate.core.authority.patience import SuspicionDelay
+from quorate.core.authority.suspicion_delay import SuspicionDelay
 from quorate.core.network.sessions import PeerSessions
 from quorate.model.base import LocalValue
 from quorate.node.sentinel.loop import SentinelLoop

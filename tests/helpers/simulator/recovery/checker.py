@@ -17,7 +17,7 @@ from quorate.control.groups.move import move_group
 from quorate.control.nodes.confirm_off import confirm_off
 from quorate.control.queries.status import cluster_status
 from quorate.core.alerts import START_HOLD_S, AlertTracker
-from quorate.core.authority.patience import MAX_SUSPICION_DELAY_S
+from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
 from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.watchdog_proof import watchdog_timeout_s
 from quorate.model.alerts import Alert

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from quorate.core.authority.lease_alone import SINGLE_NODE_LEASE_S
+from quorate.core.authority.single_node_lease import SINGLE_NODE_LEASE_S
 from quorate.core.authority.timings import FAST
 from quorate.model.base import LocalValue, replace
 from simulator.options import Options, recovery_bound_s

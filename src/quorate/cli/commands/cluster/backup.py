@@ -13,10 +13,10 @@ import click
 from quorate.cli.secret_files import key_of_backup, pass_phrase_options
 from quorate.cli.session import Session, local, not_empty, print_problem, reads, refuse_options
 from quorate.cli.terminal import print_page, say
-from quorate.model.shown_text import pluralize
+from quorate.model.formatting import pluralize
 
 if TYPE_CHECKING:
-    from quorate.control.backup.local_copy import SnapshotView
+    from quorate.control.backup.store_snapshot import SnapshotView
     from quorate.model.backup.archive import Backup, BackupManifest, BackupRequest
 
 
@@ -61,7 +61,7 @@ def backup(
         refuse_options("with --check", "pass_phrase_file", "ask", "reason")
         _check(session, Path(checked))
     elif target is not None:
-        from quorate.adapters.sealing import new_key_parameters
+        from quorate.adapters.encryption import new_key_parameters
         from quorate.model.backup.archive import BackupRequest
 
         form = new_key_parameters()
@@ -148,7 +148,7 @@ def show_snapshot(session: Session, path: str | None) -> None:
     Example:
       quorate cluster show-snapshot
     """
-    from quorate.control.backup.local_copy import view_snapshot
+    from quorate.control.backup.store_snapshot import view_snapshot
     from quorate.model.problems import Refused, error
     from quorate.node.config.paths import FilePaths
 

@@ -24,7 +24,7 @@ from quorate.cli.session import (
     required,
 )
 from quorate.cli.terminal import print_page, say, write_file_text
-from quorate.model.shown_text import pluralize
+from quorate.model.formatting import pluralize
 
 if TYPE_CHECKING:
     from quorate.model.history import ObjectChange

@@ -8,7 +8,7 @@ import click
 
 from quorate.cli.session import Session, changes, not_empty, print_problem, reads
 from quorate.cli.terminal import print_page, say
-from quorate.model.shown_text import pluralize, readable, seconds
+from quorate.model.formatting import pluralize, readable, seconds
 
 if TYPE_CHECKING:
     from quorate.model.history import PastChangeView

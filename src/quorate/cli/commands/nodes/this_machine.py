@@ -137,7 +137,7 @@ def _check_installation(root: Path) -> dict[str, str]:
 
     If the sentinel ran, it could only start such a daemon again and again.
     """
-    from quorate.adapters.process.first_process import PERL
+    from quorate.adapters.process.init_process import PERL
     from quorate.files.path_rights import change_problem
     from quorate.model.problems import Refused, error
     from quorate.node.config.identity import load_identity, load_saved_cluster

@@ -17,13 +17,13 @@ from quorate.cli.exit_statuses import Exit
 from quorate.cli.other_machines import Ssh, answer_words, host_names, measure, say_step, ssh_options, storage_options
 from quorate.cli.session import Session, not_empty, reads, refuse_options
 from quorate.cli.terminal import say, write_file_text
-from quorate.model.shown_text import pluralize
+from quorate.model.formatting import pluralize
 from quorate.runtime.own_programs import python_module
 
 if TYPE_CHECKING:
     from quorate.core.validation.measurements import Measurements
-    from quorate.node.validation.conversation import ValidationSession
     from quorate.node.validation.joining import RunningCluster
+    from quorate.node.validation.session import ValidationSession
 
 DEFAULT_PORT: Final = 7404
 """The port at which a machine waits for others if its node would have no web console."""
@@ -97,7 +97,7 @@ def validate(
     from quorate.core.validation.report import build_report
     from quorate.model.problems import Refused, error
     from quorate.node.config.paths import FilePaths
-    from quorate.node.validation.answering import respond_on_pipes
+    from quorate.node.validation.responder import respond_on_pipes
     from quorate.output.validation import validation_page
     from quorate.schema.validation import ValidationReport
 
@@ -206,10 +206,10 @@ async def _wait_for(
     """
     from quorate.node.config.paths import FilePaths
     from quorate.node.config.settings import load
-    from quorate.node.validation.asking import measure_machines
-    from quorate.node.validation.conversation import open_command_session
     from quorate.node.validation.facts import reachable_addresses
-    from quorate.node.validation.meeting import wait_for_machines
+    from quorate.node.validation.initiator import measure_machines
+    from quorate.node.validation.rendezvous import wait_for_machines
+    from quorate.node.validation.session import open_command_session
 
     settings, own_name = load(FilePaths.from_environment().settings), socket.gethostname()
     port = settings.heartbeat_port if cluster is not None else settings.console_port or DEFAULT_PORT
@@ -233,8 +233,8 @@ async def _ready(conversation: ValidationSession) -> ValidationSession:
 async def _take_part(word: str, storage: tuple[str, ...]) -> None:
     from quorate.model.problems import Refused, error
     from quorate.node.config.paths import FilePaths
-    from quorate.node.validation.answering import respond
-    from quorate.node.validation.meeting import connect
+    from quorate.node.validation.rendezvous import connect
+    from quorate.node.validation.responder import respond
     from quorate.wire.join_token import BadToken, decode_token
 
     try:

@@ -164,7 +164,7 @@ def check_type(
     from quorate.model.problems import Refused, error, quoted
     from quorate.model.resources.resource_type import complete_properties
     from quorate.resources import UnknownType, built_in_name, find_type
-    from quorate.resources.loading.own_types import TypeUnusable, load_from, type_file
+    from quorate.resources.loading.custom_types import TypeUnusable, load_from, type_file
     from quorate.schema.resource_types import TypeCheck, TypeCheckResult
     from quorate.sdk.testing import BLOCK_LIMIT_S, Blocked, end_if_blocked, run_checks
 

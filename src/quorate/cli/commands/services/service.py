@@ -224,7 +224,7 @@ def _placed(problem: Problem, resources: tuple[NewResource, ...]) -> Problem:
 
 def _say_next(session: Session, name: str, front: str, address: str, *, is_started: bool) -> None:
     from quorate.model.resources.replicated_disks import REPLICATED_DISK
-    from quorate.output.copies import location_text
+    from quorate.output.instances import location_text
     from quorate.schema.objects import ClusterStatus, GroupView
 
     group = session.fetch(GroupView, "groups", name)

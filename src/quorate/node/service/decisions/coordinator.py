@@ -23,7 +23,7 @@ from quorate.core.placement.state import PlacementState
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
-from quorate.model.resources.copies import stored_id
+from quorate.model.resources.clones import stored_id
 from quorate.model.resources.workload import Assignment, wants_online
 from quorate.node.service.decisions.outputs import AssignmentDecided
 

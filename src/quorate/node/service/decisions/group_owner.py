@@ -11,8 +11,8 @@ from collections.abc import Callable
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import CommitRequest, Outcome, Responded
+from quorate.core.clones import is_clone_instance
 from quorate.core.cluster_view import ClusterView
-from quorate.core.copies import is_clone_instance
 from quorate.core.failover.hanging_disk import RESET_DELAY_S, may_reset_for
 from quorate.core.failover.maintenance import maintenance_end_s, maintenance_reason
 from quorate.core.group_run import GroupRun

@@ -25,7 +25,7 @@ from quorate.core.authority.step_context import (
 )
 from quorate.core.cluster_view import ClusterView
 from quorate.core.decision_time import FutureTimes
-from quorate.core.failover.replica_answers import replicated_resource
+from quorate.core.failover.replica_reports import replicated_resource
 from quorate.core.fencing.watchdog_proof import WatchdogTimers
 from quorate.core.group_run import BringOnline, GroupRun
 from quorate.core.group_run.start_order import StartOrder
@@ -44,7 +44,7 @@ from quorate.model.records import KeyValue, Position, Put, StoreSnapshot, Unchan
 from quorate.model.resources.workload import NO_FLAGS, STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
 from quorate.node.service.decisions.coordinator import Coordinator
 from quorate.node.service.decisions.group_owner import GroupOwner
-from quorate.node.service.decisions.node_facts import report_lapses, report_paths, report_software, report_watchdog
+from quorate.node.service.decisions.node_status import report_lapses, report_paths, report_software, report_watchdog
 from quorate.node.service.decisions.outputs import Output, ReplicaOrder, StoreRequest
 
 IDLE_STEP_S: Final = 1.0

@@ -12,8 +12,8 @@ from typing import Final
 from quorate.core.authority import purposes
 from quorate.core.authority.step_context import CommitRequest, Outcome, Responded
 from quorate.core.cluster_view import ClusterView
-from quorate.core.failover.first_data import initial_data_obstacle
-from quorate.core.failover.replica_answers import replica_statuses
+from quorate.core.failover.initial_data import initial_data_obstacle
+from quorate.core.failover.replica_reports import replica_statuses
 from quorate.core.placement.replicas import durability_policy_of, has_replica, replica_nodes
 from quorate.core.replication.adoption import Adopt, adoption_number, adoption_step, data_identity
 from quorate.core.replication.durability import (

@@ -17,16 +17,16 @@ from quorate.model.resources.database_jobs import DatabaseJob, DatabaseJobReques
 from quorate.model.resources.replication import BackupTimes
 from quorate.resources.job_schedule import last_time_s
 from quorate.resources.long_steps import wait_with_progress
+from quorate.resources.postgresql.backups.adoption import DataAdopter
 from quorate.resources.postgresql.backups.jobs import Jobs, cancel
-from quorate.resources.postgresql.backups.keeper import RepositoryMaintainer, now_s
+from quorate.resources.postgresql.backups.maintenance import RepositoryMaintainer, now_s
 from quorate.resources.postgresql.backups.option_checks import check_schedules
-from quorate.resources.postgresql.backups.other_data import DataAdopter
 from quorate.resources.postgresql.backups.record import BackupRecord, StoredRecord
 from quorate.resources.postgresql.backups.recovery import format_time
 from quorate.resources.postgresql.backups.repository import Repository
 from quorate.resources.postgresql.backups.restores import Restores
 from quorate.resources.postgresql.backups.standby_check import StandbyCheck
-from quorate.resources.postgresql.folders import Directories
+from quorate.resources.postgresql.directories import Directories
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import PrimaryState
 from quorate.resources.postgresql.server import Server

@@ -23,10 +23,10 @@ from quorate.resources.postgresql.backups.catalog import (
 )
 from quorate.resources.postgresql.backups.writer import WRITER_FILE, Writer
 from quorate.resources.postgresql.configuration import SOCKET_DIRECTORY
-from quorate.resources.postgresql.folders import Directories
+from quorate.resources.postgresql.directories import Directories
 from quorate.resources.postgresql.history import history_file_name
+from quorate.resources.postgresql.managed_settings import LOCAL_SESSION
 from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.own_settings import LOCAL_SESSION
 from quorate.runtime.shell_scripts import ShellScript, read_script, shell_command
 from quorate.sdk.facilities import CallEnd, FacilityError, Program
 from quorate.sdk.resource_type import Context, ResourceFailed

@@ -14,25 +14,25 @@ from typing import Final, TypeVar
 from quorate.files.paths import locate_file
 from quorate.model.base import encode, replace
 from quorate.model.resources.database_jobs import DatabaseJobRequest, FoundData, RestoreTarget
-from quorate.resources.postgresql.backups.catalog import Backup, TimelineHistory
-from quorate.resources.postgresql.backups.choice import RestorePlan, plan_restore
-from quorate.resources.postgresql.backups.jobs import cancel
-from quorate.resources.postgresql.backups.other_data import (
+from quorate.resources.postgresql.backups.adoption import (
     WRITE_ORIGIN,
     DataAdopter,
     Origin,
     read_system_id,
     require_renamable,
 )
+from quorate.resources.postgresql.backups.catalog import Backup, TimelineHistory
+from quorate.resources.postgresql.backups.disk_space import require_reserve, require_space
+from quorate.resources.postgresql.backups.jobs import cancel
 from quorate.resources.postgresql.backups.record import BackupRecord
 from quorate.resources.postgresql.backups.recovery import Recovery
 from quorate.resources.postgresql.backups.repository import LONG_TIMEOUT_MS, Repository
-from quorate.resources.postgresql.backups.room import require_reserve, require_space
-from quorate.resources.postgresql.copies import EMPTY_DIRECTORIES
-from quorate.resources.postgresql.folders import INCOMPLETE_SUFFIX, Directories
+from quorate.resources.postgresql.backups.restore_plan import RestorePlan, plan_restore
+from quorate.resources.postgresql.binaries import find_bindir
+from quorate.resources.postgresql.directories import INCOMPLETE_SUFFIX, Directories
 from quorate.resources.postgresql.manifest import Settings
 from quorate.resources.postgresql.positions import PrimaryState
-from quorate.resources.postgresql.programs import find_bindir
+from quorate.resources.postgresql.rebuild import EMPTY_DIRECTORIES
 from quorate.runtime.tasks import start_task
 from quorate.sdk.replicated_type import ReplicaPosition
 from quorate.sdk.resource_type import ResourceFailed, ResourceProblem

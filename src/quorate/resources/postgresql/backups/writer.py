@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Final, Literal
 
 from quorate.model.base import Value
-from quorate.model.shown_text import printable_text
+from quorate.model.formatting import printable_text
+from quorate.resources.postgresql.backups.adoption import Origin
 from quorate.resources.postgresql.backups.catalog import Catalog
-from quorate.resources.postgresql.backups.other_data import Origin
 from quorate.resources.postgresql.backups.record import BackupRecord
 
 WRITER_FILE: Final = "quorate.writer"

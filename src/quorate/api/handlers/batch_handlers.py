@@ -1,0 +1,256 @@
+"""Batches several changes into one transaction with one preview.
+
+Each change is given as the request that would make it alone, and gets the same validation. Each change sees the writes
+of the changes before it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable
+from typing import Any, Final, Protocol
+from urllib.parse import unquote
+from uuid import UUID
+
+from quorate.api.call import ONE_CHANGE, Call, Command, ConditionFactory, always_met
+from quorate.api.inputs import read_fields
+from quorate.control.execution.access import Role, require_role
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, with_audit_record
+from quorate.control.execution.combine import TransactionBuilder
+from quorate.control.execution.lookup import find_group, find_resource
+from quorate.control.execution.wait import Condition, all_of
+from quorate.core.cluster_view import ClusterView
+from quorate.model.base import LocalValue, Value, replace
+from quorate.model.formatting import pluralize
+from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error, quoted
+from quorate.runtime.overriding import override
+from quorate.schema.changes import ChangeRequest, ChangeResponse, SeveralChanges
+
+MAX_CHANGES: Final = 100
+"""etcd allows 2,048 operations per transaction."""
+MAX_TITLE_CHARACTERS: Final = 200
+_MISSING: Final = frozenset({"name_unknown", "dependency_in_other_group"})
+
+
+class SingleRoute(Protocol):
+    """The part of `Route` that batching needs."""
+
+    @property
+    def method(self) -> str:
+        """The HTTP method."""
+        ...
+
+    @property
+    def path(self) -> str:
+        """The path, with `{name}` as the placeholder for an object's name."""
+        ...
+
+    @property
+    def query(self) -> tuple[str, ...]:
+        """The names of the query parameters."""
+        ...
+
+    @property
+    def role(self) -> Role:
+        """The role that the change requires."""
+        ...
+
+    @property
+    def preview_role(self) -> Role:
+        """The role that a preview of the change requires."""
+        ...
+
+    @property
+    def handler(self) -> Callable[[Any], Awaitable[Value]]:
+        """The function that makes the change."""
+        ...
+
+    @property
+    def input_type(self) -> type[Value]:
+        """The type of the body."""
+        ...
+
+
+class _Part(LocalValue):
+    """One change of the batch, not yet executed."""
+
+    command: Command
+    until: ConditionFactory | None
+    id: str
+    """The id of the object that the change may create."""
+    group: str = ""
+    """The group named in the request's path, if any."""
+
+
+class _BatchedCall(Call[Any]):
+    """A request whose change is collected for the batch instead of being committed."""
+
+    parts: list[_Part] = []
+
+    @override
+    async def run_change(
+        self, command: Command, until: ConditionFactory | None = always_met, *, steady: bool = False
+    ) -> ChangeResponse:
+        """Add the change to `parts`."""
+        del steady
+        self.parts.append(_Part(command, until, str(UUID(bytes=self.context.entropy(16), version=4))))
+        return ChangeResponse(id="", name="", changed=False, outcome="noted")
+
+
+def batch_handler(routes: Iterable[SingleRoute]) -> Callable[[Call[SeveralChanges]], Awaitable[ChangeResponse]]:
+    """Return the handler that batches changes to these routes."""
+    known = tuple(route for route in routes if route.handler in ONE_CHANGE)
+
+    async def several_changes(call: Call[SeveralChanges]) -> ChangeResponse:
+        """Apply several changes atomically, with one preview and one entry in the history."""
+        wanted, problems, parts = call.body.changes, list[Problem](), list[_Part]()
+        changed = set[str]()
+        if not 1 <= len(wanted) <= MAX_CHANGES:
+            raise Refused([error("change_count", where="changes", given=len(wanted), most=MAX_CHANGES)])
+        routed = [_route_of(known, request) for request in wanted]
+        _require_roles(call, [route for route, _ in routed])
+        for number, (request, (route, path)) in enumerate(zip(wanted, routed, strict=True)):
+            await asyncio.sleep(0)  # do not block the event loop for a hundred changes
+            try:
+                _require_untouched_resource(call.context.view, request, changed)
+                parts += await _collect(call, route, path, request)
+            except Refused as refused:
+                problems += _at(number, refused.problems)
+        if problems:
+            raise Refused(problems)
+        done = list[ChangeResult]()
+        return await call.run_change(
+            lambda view, change_context: _combine(view, change_context, parts, call.body.title, done),
+            lambda view, _: _all_met(view, parts, done),
+        )
+
+    return several_changes
+
+
+def _require_untouched_resource(view: ClusterView, request: ChangeRequest, changed: set[str]) -> None:
+    """Raise Refused if the request changes properties of a resource that an earlier one in the batch touches.
+
+    The resource type validates new properties against the current ones, which would be stale. `changed` holds the ids
+    of the touched resources.
+    """
+    kind, *names = [unquote(part).casefold() for part in request.path.split("/", 4)[2:4]] or [""]
+    spec = find_resource(view, names[0], []) if kind == "resources" and names else None
+    # An unknown name may refer to a resource that an earlier request creates, renames or moves.
+    is_touched = spec.id in changed if spec is not None else bool(changed)
+    if request.method == "PATCH" and kind in {"resources", "properties"} and is_touched:
+        method, path = quoted(request.method), quoted(request.path)
+        raise Refused([error("change_not_combinable", where="path", method=method, path=path)])
+    if kind in {"resources", "properties"}:
+        changed.add(spec.id if spec is not None else "")
+
+
+def _route_of(known: Iterable[SingleRoute], request: ChangeRequest) -> tuple[SingleRoute | None, dict[str, str]]:
+    """Return a request's route and path parameters."""
+    for route in known:
+        if route.method == request.method and (names := _match_path(route.path, request.path)) is not None:
+            return route, names
+    return None, {}
+
+
+def _require_roles(call: Call[SeveralChanges], routes: Iterable[SingleRoute | None]) -> None:
+    """Raise Refused, listing each change that the caller may not make. Runs before any name lookup."""
+    problems = list[Problem]()
+    for number, route in enumerate(routes):
+        try:
+            if route is not None:
+                require_role(call.caller, route.preview_role if call.is_preview else route.role)
+        except Refused as refused:
+            problems += _at(number, refused.problems)
+    if problems:
+        raise Refused(problems)
+
+
+async def _collect(
+    call: Call[SeveralChanges], route: SingleRoute | None, path: dict[str, str], request: ChangeRequest
+) -> list[_Part]:
+    """Return the change that a request would make. Raises Refused."""
+    if route is None:
+        raise Refused(
+            [error("change_not_combinable", where="path", method=quoted(request.method), path=quoted(request.path))]
+        )
+    passed = {"reason", "preview", "ignore_agent"}.intersection(route.query)
+    query = {name: value for name, value in call.query.items() if name in passed}
+    body = read_fields(request.body, route.input_type)
+    batched = _BatchedCall(call.context, call.caller, path, query, body, call.query_node)
+    await route.handler(batched)
+    group = next(iter(path.values()), "") if route.path.startswith("/v1/groups/") else ""
+    return [replace(part, group=group) for part in batched.parts]
+
+
+def _match_path(pattern: str, path: str) -> dict[str, str] | None:
+    """Return the path parameters, or None if `path` does not match `pattern`."""
+    wanted = pattern.split("/")
+    given = path.split("/", len(wanted))
+    if len(wanted) != len(given):
+        return None
+    pairs = list(zip(wanted, given, strict=True))
+    if any(one != other for one, other in pairs if not one.startswith("{")):
+        return None
+    return {one.strip("{}"): unquote(other) for one, other in pairs if one.startswith("{")}
+
+
+def _combine(
+    view: ClusterView, change_context: ChangeContext, parts: list[_Part], title: str, done: list[ChangeResult]
+) -> Transaction[ChangeResult]:
+    """Combine the parts into one transaction. `done` receives the result of each part."""
+    combined, problems = TransactionBuilder(view.copy_with_writes(()), owns_view=True), list[Problem]()
+    done.clear()
+    for number, part in enumerate(parts):
+        if number - len(done) >= MAX_PROBLEMS:  # each unknown name costs a search for a similar one
+            problems.append(error("more_problems", more="perhaps more problems"))
+            break
+        try:
+            change = part.command(combined.view, replace(change_context, id=part.id))
+            combined.add(change)
+            done.append(change.result)
+        except Refused as refused:
+            # After a rejected change, later ones may lack the object that it would have created.
+            problems += _at(number, (one for one in refused.problems if not problems or one.code not in _MISSING))
+    if problems:
+        raise Refused(problems)
+    first, name = done[0], title[:MAX_TITLE_CHARACTERS] or pluralize(len(parts), "change")
+    result = replace(
+        first,
+        name=name,
+        changed=bool(combined.writes),
+        warnings=tuple(warning for one in done for warning in one.warnings),
+    )
+    change = combined.build(result)
+    if not combined.writes:
+        return change
+    names = tuple(dict.fromkeys(one.name for one in done))
+    return with_audit_record(
+        change,
+        change_context,
+        verb="change",
+        kind="cluster",
+        object_id=first.id,
+        object_name=name,
+        detail=", ".join(f"{one.verb} {one.kind} {one.object_name}" for one in combined.records),
+        objects=names,
+    )
+
+
+def _at(number: int, problems: Iterable[Problem]) -> list[Problem]:
+    """Prefix each problem's location with the index of its change."""
+    return [replace(one, where=f"changes.{number}.{one.where}".rstrip(".")) for one in problems]
+
+
+def _all_met(view: ClusterView, parts: list[_Part], done: list[ChangeResult]) -> Condition:
+    """Return the condition that every change has taken effect.
+
+    On a retried request, the results of the committed changes are no longer known. Group changes are then resolved by
+    group name. Other changes are reported as pending.
+    """
+    if len(done) != len(parts):
+        parts = [part for part in parts if part.until not in {None, always_met}]
+        groups = [find_group(view, part.group, []) for part in parts]
+        done = [ChangeResult(id=group.id, name=group.name) for group in groups if group is not None]
+    if len(done) != len(parts):
+        return lambda _: "pending"
+    return all_of([part.until(view, one) for part, one in zip(parts, done, strict=True) if part.until is not None])

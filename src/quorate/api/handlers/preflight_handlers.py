@@ -1,0 +1,171 @@
+"""Handlers for preflight checks, which test if the nodes could run a new resource."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Coroutine, Mapping, Sequence
+from typing import Any, Final
+
+from quorate.api.call import Call
+from quorate.control.execution.executor import TemporarilyRefused
+from quorate.control.groups.already_running import RunningOn
+from quorate.control.groups.replicated_disks import disks_by_device
+from quorate.control.groups.value_preflight import preflight_problems, preflight_values
+from quorate.control.queries import can_run as checks
+from quorate.core.placement.replicas import possible_nodes
+from quorate.core.reasons import node_name
+from quorate.model.base import CorruptData, decode, encode, replace
+from quorate.model.nodes import NodeSpec
+from quorate.model.problems import Problem, Refused, error, has_errors
+from quorate.model.resources.node_check import LONG_PREFLIGHT_TIMEOUT_S, NOT_RUNNING, PreflightRequest, PreflightResult
+from quorate.model.resources.node_values import values_on
+from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.replicated_disks import device_of
+from quorate.model.resources.units import unit_of
+from quorate.model.resources.workload import ResourceSpec
+from quorate.runtime.tasks import start_task
+from quorate.runtime.threads import in_thread
+from quorate.schema.can_run import CanRunRequest, CanRunResponse
+
+FIRST_RESPONSE_TIMEOUT_S: Final = 2.0
+"""Timeout for the first response, in seconds. A busy machine needs a second to start the check process."""
+OTHERS_TIMEOUT_S: Final = 1.0
+"""How long to wait for the other nodes after the first response, in seconds."""
+ATTEMPTS: Final = 3
+"""How many times a change queries a node that times out."""
+
+
+async def can_run(call: Call[CanRunRequest]) -> CanRunResponse:
+    """Check whether the possible owners could run a resource that does not exist yet.
+
+    Nothing is changed. Only nodes that are up are queried.
+    """
+    context, request = call.context, call.body
+    await in_thread(context.types.why_unusable, request.type)  # reloads the type
+    preflight, nodes = checks.build_preflight(context, request)
+    return checks.show_preflight(context, request, preflight, await _query_nodes(call, preflight, nodes))
+
+
+async def check_properties(
+    call: Call[Any], type_name: str, given: Mapping[str, PropertyValue], current: ResourceSpec | None
+) -> list[Problem]:
+    """Validate a new or changed resource's properties on all possible owners, if its type supports that."""
+    view, manifest = call.context.view, await in_thread(call.context.types.find, type_name)
+    if manifest is None or not manifest.tries_values or (values := preflight_values(manifest, given, current)) is None:
+        return []
+    preflight = PreflightRequest(type=manifest.name, properties=values, is_patient=True)
+    owners = possible_nodes(view, current) if current is not None else sorted(view.nodes)
+    nodes = [view.nodes[node].record for node in owners if node in view.authority.up()]
+    responses = dict.fromkeys(owners) | await _query_nodes(call, preflight, nodes)
+    return preflight_problems(view, manifest, responses, is_new=current is None)
+
+
+async def check_disks(call: Call[Any], new: CanRunRequest) -> list[Problem]:
+    """Return an error for each failed preflight check of a new replica pair. Its first start writes to disks."""
+    manifest = await in_thread(call.context.types.find, new.type)
+    if manifest is None or not manifest.is_pair or len(new.possible_owners) != 2:
+        return []
+    try:
+        preflight, nodes = checks.build_preflight(call.context, new)
+    except Refused:  # the change itself reports the invalid request
+        return []
+    responses = await _query_nodes(call, replace(preflight, is_patient=True), nodes)
+    failed = [one for one in checks.show_preflight(call.context, new, preflight, responses).checks if not one.passed]
+    if device_of(preflight.properties.get("minor")) in disks_by_device(call.context.view):
+        failed = [one for one in failed if one.property != "minor"]  # the change names the resource and a free number
+    places = ("type" if one.property == "type" else f"properties.{one.property}" for one in failed)
+    return [error("disk_refused", where=where, finding=one.what) for where, one in zip(places, failed, strict=True)]
+
+
+async def _query_nodes(
+    call: Call[Any], preflight: PreflightRequest, nodes: Sequence[NodeSpec]
+) -> dict[int, PreflightResult | None]:
+    context = call.context
+
+    async def query(node: NodeSpec) -> PreflightResult | None:
+        own = replace(preflight, properties=values_on(preflight.properties, node.name))
+        if node.node == context.node:
+            return await context.check_node(replace(own, node=node.name))
+        response = await call.query_node(node, f"/v1/nodes/{node.node}/can-run", encode(own), LONG_PREFLIGHT_TIMEOUT_S)
+        try:
+            return decode(response, PreflightResult, node.name) if response is not None else None
+        except CorruptData:
+            return None
+
+    timeouts_s = (
+        (LONG_PREFLIGHT_TIMEOUT_S, LONG_PREFLIGHT_TIMEOUT_S)
+        if preflight.is_patient
+        else (FIRST_RESPONSE_TIMEOUT_S, OTHERS_TIMEOUT_S)
+    )
+    return await _gather_responses({node.node: query(node) for node in nodes}, *timeouts_s)
+
+
+async def check_unit(call: Call[Any], new: CanRunRequest, violations: Sequence[Problem] = ()) -> Sequence[Problem]:
+    """Return an error if no possible owner has the new resource's systemd unit, otherwise `violations`.
+
+    `violations` lists what is missing on this node. Other nodes are queried only if something is missing here, or if
+    this node may not be a possible owner.
+    """
+    unit = unit_of(new.type)
+    if not unit or has_errors(violations) or not (violations or new.possible_owners):
+        return violations
+    try:
+        response = await can_run(replace(call, body=new))
+    except Refused:  # the change itself reports the invalid request
+        return violations
+    nowhere = {one.code: one.what for one in response.checks if not one.passed_on and not response.silent}
+    if "unit_exists" in nowhere:
+        return [error("unit_on_no_node", where="type", override="--ignore-agent", unit=unit)]
+    if "unit_usable" in nowhere:
+        return [error("unit_usable_on_no_node", where="type", override="--ignore-agent", found=nowhere["unit_usable"])]
+    return violations
+
+
+async def find_already_running(call: Call[Any], new: CanRunRequest) -> RunningOn:
+    """Return where a new resource is already running. Nodes are queried only if it must not run twice."""
+    manifest = await in_thread(call.context.types.find, new.type)
+    if manifest is None or not manifest.must_not_run_twice:
+        return RunningOn()
+    found_on, silent = set[str](), None
+    for _ in range(ATTEMPTS):
+        try:
+            response = await can_run(replace(call, body=replace(new, possible_owners=())))
+        except Refused:  # the change itself reports the invalid request
+            return RunningOn()
+        found_on.update(node for one in response.checks if one.code == NOT_RUNNING for node in one.failed_on)
+        silent = tuple(node for node in response.silent if silent is None or node in silent)
+        if not silent:
+            break
+    return RunningOn(tuple(sorted(found_on)), silent or ())
+
+
+async def _gather_responses(
+    queries: Mapping[int, Coroutine[object, object, PreflightResult | None]],
+    first_timeout_s: float,
+    others_timeout_s: float,
+) -> dict[int, PreflightResult | None]:
+    """Return each node's response, or None for a node that times out."""
+    loop = asyncio.get_running_loop()
+    tasks = {
+        node: start_task(preflight, f"question to node {node}", raises=Exception) for node, preflight in queries.items()
+    }
+    waiting, deadline_s = set(tasks.values()), loop.time() + first_timeout_s
+    try:
+        while waiting and (left_s := deadline_s - loop.time()) > 0:
+            done, waiting = await asyncio.wait(waiting, timeout=left_s, return_when=asyncio.FIRST_COMPLETED)
+            if any(task.result() is not None for task in done):
+                deadline_s = min(deadline_s, loop.time() + others_timeout_s)
+        return {node: task.result() if task.done() else None for node, task in tasks.items()}
+    finally:
+        for task in waiting:
+            task.cancel()
+
+
+async def node_can_run(call: Call[PreflightRequest]) -> PreflightResult:
+    """Check whether one node could run a resource that does not exist yet. Nothing is changed."""
+    context = call.context
+    name = node_name(context.view, context.node)
+    response = await context.check_node(replace(call.body, node=name))
+    if response is None:
+        raise TemporarilyRefused(Refused([error("node_check_late", where="type", node=name, type=call.body.type)]))
+    return response

@@ -1,0 +1,47 @@
+"""Refuse a new resource, such as a virtual machine, that the cluster would start although it is already running.
+
+Before a start, only the chosen node checks whether the resource is running. So all nodes are queried before the
+resource is created.
+"""
+
+from __future__ import annotations
+
+from quorate.control.execution.group_state import assignment_of
+from quorate.core.cluster_view import ClusterView
+from quorate.core.placement.choose import choose_node
+from quorate.core.reasons import node_name
+from quorate.model.base import LocalValue
+from quorate.model.formatting import join_names
+from quorate.model.problems import Problem, error
+from quorate.model.resources.workload import GroupSpec
+
+
+class RunningOn(LocalValue):
+    """The nodes on which a new resource is already running, and the nodes that are up but did not respond."""
+
+    found_on: tuple[str, ...] = ()
+    silent: tuple[str, ...] = ()
+
+
+def already_running_problems(
+    view: ClusterView, group: GroupSpec, owners: tuple[int, ...], running_on: RunningOn
+) -> list[Problem]:
+    """Return a problem unless the resource is not running, or runs only on the node that will start it.
+
+    `owners` are the possible owners of the resource.
+    """
+    if running_on.silent:
+        return [error("may_run_already", nodes=join_names(running_on.silent))]
+    if not running_on.found_on or running_on.found_on == (_certain_owner(view, group, owners),):
+        return []
+    return [error("runs_already", where="possible_owners", nodes=join_names(running_on.found_on))]
+
+
+def _certain_owner(view: ClusterView, group: GroupSpec, owners: tuple[int, ...]) -> str:
+    """Return the owner of a group, or the first preferred owner of a new group. Return "" if it may start elsewhere."""
+    assignment = assignment_of(view, group.id)
+    node = assignment.owner if assignment is not None else next(iter(group.preferred_owners), 0)
+    others = frozenset(view.nodes) - {node} if assignment is not None else frozenset[int]()
+    best, _ = choose_node(view, group, "place", without=others, runs=True)
+    stays = view.intent(group.id).move is None and (not owners or node in owners)
+    return node_name(view, node) if stays and best is not None and best.node == node else ""

@@ -1,0 +1,87 @@
+"""Commands that start and stop the instance of a cloned group on one node."""
+
+from __future__ import annotations
+
+from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
+from quorate.control.execution.lookup import guard_group, guard_intent
+from quorate.core.clones import instance_health, is_clone_instance
+from quorate.core.cluster_view import ClusterView
+from quorate.core.explain.remedies import steps_to_accept_group
+from quorate.core.placement.choose import placement_violation
+from quorate.core.placement.state import PlacementState
+from quorate.core.reasons import format_reason
+from quorate.model import keys
+from quorate.model.base import replace
+from quorate.model.formatting import join_names
+from quorate.model.nodes import NodeSpec
+from quorate.model.problems import Problem, Refused, error
+from quorate.model.resources.clones import instance_id
+from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec, wants_online
+
+
+def start_instance(
+    view: ClusterView, group: GroupSpec, node: NodeSpec, context: ChangeContext
+) -> Transaction[ChangeResult]:
+    """Allow an instance on this node again, and reset the failure counts.
+
+    If the group is stopped, only this instance starts.
+    """
+    intent, instance = view.intent(group.id), instance_id(group.id, node.node)
+    if node.node not in intent.stopped_on and instance_health(view, instance) == "works":
+        return no_change(ChangeResult(id=instance, name=view.group_name(instance), changed=False))
+    if instance not in view.groups and (why := placement_violation(view, group, node.node, runs=True)) is not None:
+        steps = "; ".join(steps_to_accept_group(PlacementState(view), group, [why])) or "remove this cause first"
+        reason = format_reason(view, why)
+        raise Refused(
+            [error("copy_cannot_start", where="group", group=group.name, node=node.name, reason=reason, steps=steps)]
+        )
+    if not wants_online(intent):
+        intent = replace(intent, persistent_state=True, stopped_on=tuple(sorted(view.nodes)))
+    wanted = replace(
+        intent,
+        stopped_on=tuple(one for one in intent.stopped_on if one != node.node),
+        clear_failures=intent.clear_failures + 1,
+        online_requested_at_s=context.at_s,
+    )
+    return _change(view, group, instance, wanted, context, "online")
+
+
+def stop_instance(
+    view: ClusterView, group: GroupSpec, node: NodeSpec, context: ChangeContext
+) -> Transaction[ChangeResult]:
+    """Stop the instance on one node, after the groups that need it have left. It stays stopped until requested."""
+    intent, instance = view.intent(group.id), instance_id(group.id, node.node)
+    if node.node in intent.stopped_on or not wants_online(intent):
+        return no_change(ChangeResult(id=instance, name=view.group_name(instance), changed=False))
+    wanted = replace(intent, stopped_on=tuple(sorted((*intent.stopped_on, node.node))))
+    return _change(view, group, instance, wanted, context, "offline")
+
+
+def _change(
+    view: ClusterView, group: GroupSpec, instance: str, intent: GroupIntent, context: ChangeContext, verb: str
+) -> Transaction[ChangeResult]:
+    guards = (guard_group(view, group.id), guard_intent(view, group.id))
+    change = Transaction(
+        guards, (put(keys.INTENT_GROUP + group.id, intent),), ChangeResult(id=instance, name=view.group_name(instance))
+    )
+    return audited(change, context, verb, "group")
+
+
+def clone_needed_problems(view: ClusterView, group: GroupSpec, name: str) -> list[Problem]:
+    """Return a problem if groups that should be online need this cloned group. `name` is what is being stopped."""
+    names = [
+        spec.name
+        for spec in view.clone_dependents.values()
+        if group.name.casefold() in map(str.casefold, spec.needs_copy_of) and wants_online(view.intent(spec.id))
+    ]
+    if not names:
+        return []
+    return [error("copies_needed", where="group", group=name, stored=group.name, needing=join_names(sorted(names)))]
+
+
+def require_single_instance(view: ClusterView, about: GroupSpec | ResourceSpec) -> None:
+    """Raise Refused if a command for a single running program names a whole cloned group, or one of its resources."""
+    group = about if isinstance(about, GroupSpec) else view.groups[about.group].record
+    if not is_clone_instance(group.id) and (instances := view.assigned_ids(group.id)) and group.is_cloned:
+        example = view.group_name(instances[0]) + ("" if about is group else f"/{about.name}")
+        raise Refused([error("name_one_copy", where="group", group=group.name, example=example)])

@@ -1,0 +1,60 @@
+"""Refuse properties that a resource's program cannot use on one of its nodes. The API queries the nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from quorate.control.groups.resource_definition import merged_properties
+from quorate.core.cluster_view import ClusterView
+from quorate.core.reasons import node_name
+from quorate.model.formatting import join_names
+from quorate.model.problems import Problem, error, has_errors, warning
+from quorate.model.resources.node_check import VALUES_WORK, PreflightResult
+from quorate.model.resources.properties import PropertyValue
+from quorate.model.resources.resource_type import (
+    Manifest,
+    check_properties,
+    complete_properties,
+    parse_private_properties,
+)
+from quorate.model.resources.workload import ResourceSpec
+
+
+def preflight_values(
+    manifest: Manifest, given: Mapping[str, PropertyValue], current: ResourceSpec | None
+) -> dict[str, PropertyValue] | None:
+    """Return the resulting non-secret properties for a preflight check, or None if they are invalid or unchanged."""
+    previous = current.properties if current is not None else {}
+    secrets = {one.name for one in manifest.properties if one.secret}
+    merged = merged_properties(manifest, previous, parse_private_properties(manifest, given))
+    values = {name: value for name, value in merged.items() if name not in secrets}
+    if (current is not None and values == previous) or has_errors(check_properties(manifest, values)):
+        return None
+    return complete_properties(manifest, values)
+
+
+def preflight_problems(
+    view: ClusterView, manifest: Manifest, responses: Mapping[int, PreflightResult | None], *, is_new: bool
+) -> list[Problem]:
+    """Return an error for each reason that nodes reported, and a problem for nodes that did not respond (None).
+
+    A new resource needs no responses, because its first start reveals every fault.
+    """
+    nodes_by_reason = dict[str, list[str]]()
+    for node, response in responses.items():
+        for check in response.checks if response is not None else ():
+            if check.code == VALUES_WORK and not check.passed:
+                nodes_by_reason.setdefault(check.reason, []).append(node_name(view, node))
+    name, override = manifest.display_name, "--ignore-agent"
+    problems = [
+        error(
+            "nodes_refuse_values", where="properties", override=override, type=name, nodes=join_names(nodes), reason=why
+        )
+        for why, nodes in nodes_by_reason.items()
+    ]
+    silent = [] if is_new else [node for node, answer in responses.items() if answer is None]
+    if slow := [node_name(view, node) for node in silent if node in view.authority.up()]:
+        problems.append(error("values_tried_too_slowly", where="properties", override=override, nodes=join_names(slow)))
+    if down := [node_name(view, node) for node in silent if node not in view.authority.up()]:
+        problems.append(warning("values_not_tried", where="properties", nodes=join_names(down)))
+    return problems

@@ -1,0 +1,106 @@
+"""Determine the health of a cloned group's instances, and whether they serve dependent groups (decision 0259)."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from quorate.core.cluster_view import ClusterView
+from quorate.model.resources.clones import AT, instance_id, instance_node, stored_id
+from quorate.model.resources.workload import GroupSpec, Reason, should_be_online, wants_online
+
+InstanceHealth = Literal["works", "starts", "failed", "absent"]
+"""*starts*: the instance is starting or restarting. *failed*: it has no restart left. *absent*: it is not running,
+is stopping, or has withdrawn because a check of its node has failed."""
+
+
+def instance_health(view: ClusterView, instance: str) -> InstanceHealth:
+    """Return the health of a clone instance, from its node's status."""
+    known, intent = view.assignments.get(instance), view.intent(instance)
+    if known is None or not view.owner_is_up(known.record):
+        return "absent"
+    if known.record.phase != "run":
+        return "failed" if known.record.cause == "resource_failed" else "absent"
+    members = view.resources_of.get(instance, {}).values()
+    counting = [spec for spec in members if spec.critical] or list(members)
+    if not counting or not all(should_be_online(spec, intent) for spec in counting):
+        return "absent"
+    status = view.group_status(known.record)
+    if status is None or any(spec.id not in status.resources for spec in counting):
+        return "starts"
+    reports = (status.resources[spec.id] for spec in counting)
+    down = [one for one in reports if one.working_state != "online" and not one.is_spare]
+    if not down:
+        return "works"
+    is_lasting = status.gives_up is not None or any(
+        one.exhausted or one.retries or one.state == "unable_to_stop" for one in down
+    )
+    if is_lasting and status.clear_failures == intent.clear_failures:
+        return "failed"
+    return "absent" if any(one.awaits_node_check for one in down) else "starts"
+
+
+def working_nodes(view: ClusterView, group: str) -> list[int]:
+    """Return the nodes on which an instance of the cloned group works."""
+    return sorted(
+        node for node, instance in view.instances.get(group, {}).items() if instance_health(view, instance) == "works"
+    )
+
+
+def instance_obstacle(view: ClusterView, group: GroupSpec, node: int) -> Reason | None:
+    """Return why an instance that the group needs does not work on the node; None if all work.
+
+    A lasting reason takes precedence over an instance that is only starting.
+    """
+    found = (_obstacle(view, name, node) for name in group.needs_copy_of)
+    return min(filter(None, found), key=lambda why: why.code == "copy_starts", default=None)
+
+
+def _obstacle(view: ClusterView, name: str, node: int) -> Reason | None:
+    needed = view.cloned_groups.get(name.casefold())
+    intent = view.intent(needed.id) if needed is not None else None
+    if needed is None or intent is None or not wants_online(intent) or node in intent.stopped_on:
+        return Reason(code="copy_stopped", node=node, subject=name)
+    health = instance_health(view, instance_id(needed.id, node))
+    code = "copy_starts" if health == "starts" else "copy_failed" if health == "failed" else "copy_absent"
+    return None if health == "works" else Reason(code=code, node=node, subject=needed.name)
+
+
+def serving_nodes(view: ClusterView, group: GroupSpec) -> frozenset[int]:
+    """Return the nodes on which the group may run, judged by the clone instances that it needs.
+
+    These are the nodes on which the instances work. On its own node, the group also waits for an instance that is
+    starting. If the instances work nowhere, as after a cold start, it may wait on any node that is about to have them.
+    """
+    found = {node: instance_obstacle(view, group, node) for node in view.authority.up()}
+    working = {node for node, why in found.items() if why is None}
+    known = view.assignments.get(group.id)
+    waiting = found.keys() & {known.record.owner if known is not None else 0} if working else found.keys()
+    return frozenset(working | {node for node in waiting if _is_coming(view, found[node])})
+
+
+def _is_coming(view: ClusterView, why: Reason | None) -> bool:
+    if why is None or why.code != "copy_absent":
+        return why is not None and why.code == "copy_starts"
+    needed = view.cloned_groups[why.subject.casefold()]
+    known = view.assignments.get(instance_id(needed.id, why.node))
+    return needed.copies >= len(view.nodes) and (known is None or not view.owner_is_up(known.record))
+
+
+def groups_that_need(view: ClusterView, instance: str) -> list[str]:
+    """Return the names of the groups that need this instance, and may still run on its node."""
+    name, node = view.groups[stored_id(instance)].record.name.casefold(), instance_node(instance)
+    found = []
+    for spec in view.clone_dependents.values():
+        own = instance_id(spec.id, node) if spec.is_cloned else spec.id
+        known = view.assignments.get(own)
+        if known is None or known.record.owner != node or name not in map(str.casefold, spec.needs_copy_of):
+            continue
+        status = view.group_status(known.record)
+        if wants_online(view.intent(own)) and not (status is not None and status.stopped):
+            found.append(spec.name)
+    return sorted(found)
+
+
+def is_clone_instance(group_or_resource: str) -> bool:
+    """Return True if this id or name belongs to a clone instance, or to one of its resources."""
+    return AT in group_or_resource

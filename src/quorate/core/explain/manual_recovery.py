@@ -1,0 +1,78 @@
+"""Suggest the command for a group that stays down until an operator acts (design §1, promise 6).
+
+A missing proof, a failed stop and the expulsion limit have errors of their own, with their commands.
+"""
+
+from __future__ import annotations
+
+import math
+import shlex
+from typing import Final
+
+from quorate.core.cluster_view import ClusterView
+from quorate.core.explain.remedies import step_to_end_maintenance, steps_to_accept_group
+from quorate.core.explain.replica_remedies import steps_to_initial_data, steps_without_replicas
+from quorate.core.failover.initial_data import initial_data_wait
+from quorate.core.failover.limit import failover_backoff_s, reason_to_leave
+from quorate.core.failover.on_hold import HOLD_SETTING_CODES
+from quorate.core.placement.choose import rank_nodes
+from quorate.core.placement.state import PlacementState
+from quorate.core.reasons import node_name
+from quorate.model.messages.message import with_kind
+from quorate.model.resources.workload import Assignment, GroupSpec
+
+NO_REPORT_S: Final = 20.0
+"""A healthy owner reports on a new assignment in much less than this many seconds."""
+BLOCKED_BY_ADMINISTRATOR: Final = frozenset({"node_paused", "node_draining", "node_in_maintenance"})
+
+
+def manual_recovery_steps(view: ClusterView, group: GroupSpec, wall_s: float) -> list[str]:
+    """Return what an operator must do to bring a group back; empty if the cluster keeps retrying."""
+    if (known := view.assignments.get(group.id)) is None:
+        return []
+    current, name = known.record, shlex.quote(group.name)
+    if step := step_to_end_maintenance(view, group, current.owner, wall_s):
+        return [step]
+    if current.phase == "choose":
+        return steps_without_replicas(view, group, current)
+    if current.phase == "hold" and any(reason.code in HOLD_SETTING_CODES for reason in current.reasons):
+        return [f"start it: quorate group start {name}"]
+    if view.owner_is_up(current) and view.group_status(current) is None and wall_s - current.at_s >= NO_REPORT_S:
+        owner = with_kind(node_name(view, current.owner))
+        return [f"{owner} does not react; see quorate status there, or reboot {owner}: systemctl reboot"]
+    if (
+        current.phase == "hold"
+        or not view.owner_is_up(current)
+        or reason_to_leave(view.group_status(current), view.intent(group.id))
+    ):
+        placement = rank_nodes(view, group, "failover", without=frozenset({current.owner}))
+        closed = [why for why in placement.against if why.code in BLOCKED_BY_ADMINISTRATOR]
+        if placement.best is None and closed:
+            return steps_to_accept_group(PlacementState(view, wall_s), group, closed[:1])
+    if current.phase != "run" or not view.owner_is_up(current):
+        return []
+    if (why := initial_data_wait(view, current)) is not None:
+        return steps_to_initial_data(view, group, why)
+    if view.node_intent(current.owner).paused:
+        return [f"resume its node: quorate node resume {shlex.quote(node_name(view, current.owner))}"]
+    if not _stays_after_failure(view, group, current):
+        return []
+    others = rank_nodes(view, group, "move", without=frozenset({current.owner})).candidates
+    if group.locked_from_moving or not others:
+        return [f"fix the error, then start it: quorate group start {name}"]
+    # Round robin, so that the same advice does not send the group back and forth between two nodes.
+    following = min((one.node for one in others), key=lambda node: (node < current.owner, node))
+    return [f"try another node: quorate group move {name} --to {shlex.quote(node_name(view, following))}"]
+
+
+def _stays_after_failure(view: ClusterView, group: GroupSpec, current: Assignment) -> bool:
+    """Return True if the owner has no restarts left for a critical resource, and no failover will follow."""
+    status, members = view.group_status(current), view.resources_of.get(group.id, {})
+    if status is None:
+        return False
+    is_forbidden = group.failover_threshold == 0 or failover_backoff_s(view, group) == math.inf
+    return any(
+        is_forbidden or members[own].restart_action != 2 or (one.retries and status.gives_up is None)
+        for own, one in status.resources.items()
+        if one.exhausted and one.state != "starting" and own in members and members[own].critical
+    )

@@ -1,0 +1,135 @@
+"""The init process of a lab machine, which creates the machine's namespaces.
+
+These are the network, mount, PID, UTS and IPC namespaces. After that, the process only reaps zombies. If it is killed,
+the kernel kills all other processes of the machine, like a power loss. Commands on the machine enter its namespaces
+themselves. With `--systemd`, the process becomes a real systemd once the networks are connected
+(`lab.systemd_machine`).
+
+This program forks. The parent records the child in the ledger before the child may act, and then exits. The child is
+PID 1 in its namespace. It gives the machine its own /proc, /run, /etc/quorate, /var/lib/quorate and /var/log/quorate.
+The three `quorate` directories need not exist on the host, so /etc, /var/lib and /var/log get a temporary overlay in
+which they are mounted. The first two are on the machine's disk (`lab.machine_disk`). Then the child prints `ready`.
+
+    python -m quorate.lab.init_process <machine> <machine directory> <ledger> [--systemd [systemd option]]
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import socket
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final, NoReturn
+
+from quorate.adapters.process import kernel
+from quorate.lab import machine_disk, systemd_machine
+from quorate.lab.ledger import Ledger, Process
+from quorate.lab.plan import SHARED_DIRECTORY, SHARED_POINT
+
+CLONE_NEWUTS: Final = 0x0400_0000
+CLONE_NEWIPC: Final = 0x0800_0000
+CLONE_NEWNET: Final = 0x4000_0000
+CLONE_NEWCGROUP: Final = 0x0200_0000
+ALL_NAMESPACES: Final = kernel.CLONE_NEWNS | kernel.CLONE_NEWPID | CLONE_NEWUTS | CLONE_NEWIPC | CLONE_NEWNET
+READY: Final = "ready"
+
+NETWORKS_CONNECTED: Final = signal.SIGUSR1
+"""The signal that lets a machine with systemd boot. A real machine also has its network cards at boot."""
+
+LOG_DIRECTORY: Final = "log"
+"""The name of /var/log/quorate in the machine's directory. It is not on the disk, so it keeps the last lines before
+a power loss, and is readable while the machine is off."""
+
+
+def main(machine: str, directory: Path, ledger: Ledger, options: Sequence[str]) -> None:
+    """Create a machine's namespaces, fork its init process, and record that process in the ledger."""
+    kernel.unshare(ALL_NAMESPACES | CLONE_NEWCGROUP if options else ALL_NAMESPACES)
+    parent_done, release_child = os.pipe()
+    child = os.fork()
+    if child == 0:
+        os.close(release_child)
+        if os.read(parent_done, 1) == b"":
+            os._exit(1)  # the parent exited before it recorded this process in the ledger
+        os.close(parent_done)
+        _run_init_process(machine, directory, options)
+    ledger.record_process(machine, Process.of(child))
+    os.write(release_child, b"g")
+
+
+def _run_init_process(machine: str, directory: Path, options: Sequence[str]) -> NoReturn:
+    code = 1
+    try:
+        if options:
+            _boot_systemd(machine, directory, options[1:])
+        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGCHLD})
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+            signal.signal(number, signal.SIG_IGN)
+        socket.sethostname(machine)
+        _mount_all(directory)
+        print(READY, flush=True)
+        _close_outputs()
+        while True:
+            signal.sigwait({signal.SIGCHLD})
+            _reap()
+    except OSError as problem:
+        print(problem, file=sys.stderr, flush=True)
+    finally:
+        os._exit(code)
+
+
+def _boot_systemd(machine: str, directory: Path, options: Sequence[str]) -> NoReturn:
+    signal.pthread_sigmask(signal.SIG_BLOCK, {NETWORKS_CONNECTED})
+    socket.sethostname(machine)
+    _mount("--make-rprivate", "/")
+    _mount("-t", "tmpfs", "-o", "mode=755", "run", "/run")
+    root = systemd_machine.create_root(machine, directory)
+    print(READY, flush=True)
+    _close_outputs()
+    signal.sigwait({NETWORKS_CONNECTED})
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, {NETWORKS_CONNECTED})
+    systemd_machine.start(root, tuple(options))
+
+
+def _close_outputs() -> None:
+    nothing = os.open("/dev/null", os.O_RDWR)
+    for descriptor in (0, 1, 2):
+        os.dup2(nothing, descriptor)
+
+
+def _mount_all(directory: Path) -> None:
+    _mount("--make-rprivate", "/")  # later mounts must not propagate to the host
+    _mount("--make-rshared", "/")  # systemd also does this first on every machine
+    _mount("-t", "proc", "proc", "/proc")
+    _mount("-t", "tmpfs", "-o", "mode=755", "run", "/run")
+    machine_disk.mount(directory)
+    disk = machine_disk.MOUNT_POINT
+    for below, own in {"/etc": disk / "etc", "/var/lib": disk / "state", "/var/log": directory / LOG_DIRECTORY}.items():
+        upper, work = Path(f"/run/lab/{own.name}/upper"), Path(f"/run/lab/{own.name}/work")
+        for made in (upper, work, own):
+            made.mkdir(parents=True, exist_ok=True)
+        _mount("-t", "overlay", "-o", f"lowerdir={below},upperdir={upper},workdir={work}", "overlay", below)
+        place = Path(below) / "quorate"
+        place.mkdir(exist_ok=True)
+        _mount("--bind", str(own), str(place))
+    Path("/run/quorate").mkdir()
+    shared = Path(SHARED_POINT)
+    shared.mkdir(parents=True)
+    _mount("--bind", str(directory.parent / SHARED_DIRECTORY), str(shared))
+
+
+def _mount(*argv: str) -> None:
+    machine_disk.run("mount", *argv)
+
+
+def _reap() -> None:
+    try:
+        while os.waitpid(-1, os.WNOHANG)[0]:
+            pass
+    except ChildProcessError:
+        pass
+
+
+if __name__ == "__main__":
+    main(sys.argv[1], Path(sys.argv[2]), Ledger(Path(sys.argv[3])), sys.argv[4:])

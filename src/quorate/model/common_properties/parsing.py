@@ -1,0 +1,116 @@
+"""Look up and validate common properties, and convert between their values and record fields.
+
+A record stores a list as a tuple, quantities as a dict, and the default `NEVER_MS` as None. Other values are stored
+unchanged.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from quorate.model.base import Value
+from quorate.model.common_properties.builders import PropertyClass
+from quorate.model.common_properties.unsupported import unsupported_reason
+from quorate.model.problems import Problem, error, quoted, similar_name
+from quorate.model.resources.properties import (
+    PropertyDefinition,
+    PropertyForm,
+    PropertyValue,
+    check_value,
+    parse_value,
+    too_many_given,
+)
+from quorate.model.resources.resource_type import NEVER_MS
+
+_WITH_MAINTENANCE = ("cluster", "node", "group", "resource")
+
+
+def find_common(definitions: tuple[PropertyDefinition, ...], name: str) -> PropertyDefinition | None:
+    """Find a property by its name or WSFC name, ignoring case and treating `-` as `_`."""
+    folded = name.casefold().replace("-", "_")
+    return next((d for d in definitions if folded in (d.name, d.reference_alias.casefold()) and folded), None)
+
+
+def parse_common(
+    kind: PropertyClass, given: Mapping[str, PropertyValue], where: str
+) -> tuple[dict[str, PropertyValue], list[Problem]]:
+    """Validate the given values. Return them under their canonical names, with all problems.
+
+    None stands for the default. A choice may also be given by its WSFC number.
+    """
+    if too_many := too_many_given(given, len(kind.settable), kind.name, where):
+        return {}, [too_many]
+    values: dict[str, PropertyValue] = {}
+    problems: list[Problem] = []
+    for name, value in given.items():
+        definition = find_common(kind.settable, name)
+        if definition is None:
+            problems.append(_not_settable(kind, name, f"{where}.{name}"))
+        elif definition.name in values:
+            problems.append(error("property_given_twice", where=f"{where}.{name}", property=definition.name))
+        else:
+            values[definition.name] = definition.default if value is None else _by_name(definition, value)
+            if value is not None:
+                problems += check_value(definition, values[definition.name], f"{where}.{name}")
+    return values, problems
+
+
+def _by_name(definition: PropertyDefinition, value: PropertyValue) -> PropertyValue:
+    """Resolve a choice that is given by its WSFC number, or parse an amount such as `5s`."""
+    numbers = {str(number): choice for number, choice in enumerate(definition.choices) if definition.reference_alias}
+    return numbers.get(str(value), parse_value(definition, value))
+
+
+def _not_settable(kind: PropertyClass, name: str, where: str) -> Problem:
+    shown = find_common(kind.read_only, name)
+    if shown is not None:
+        return error("property_read_only", where=where, property=shown.name, words=shown.words)
+    reason = unsupported_reason(kind.name, name)
+    if reason:
+        return error("property_not_offered", where=where, property=name, reason=reason)
+    similar = similar_name(name, [d.name for d in kind.settable])
+    if name.casefold().replace("-", "_") in {"maintenance", "maintenance_mode"} and kind.name in _WITH_MAINTENANCE:
+        similar = f"the command quorate {kind.name} maintenance"
+    return error("property_unknown", where=where, similar=similar, property=quoted(name), kind=kind.name)
+
+
+def fields_of(kind: PropertyClass, values: Mapping[str, PropertyValue]) -> dict[str, Any]:
+    """Convert validated values, keyed by their canonical names, to record fields."""
+    definitions = {d.name: d for d in kind.settable}
+    return {name: _as_field(definitions[name], value) for name, value in values.items()}
+
+
+def values_of(record: Value, definitions: tuple[PropertyDefinition, ...]) -> dict[str, PropertyValue]:
+    """Return a record's property values in user-facing form."""
+    return {d.name: _as_value(d, getattr(record, d.name)) for d in definitions}
+
+
+def record_problems(kind: PropertyClass, record: Value, definitions: tuple[PropertyDefinition, ...]) -> list[Problem]:
+    """Validate these properties of a record from another source. Default values are always valid."""
+    given = values_of(record, definitions)
+    changed = {d.name: given[d.name] for d in definitions if given[d.name] != d.default}
+    return parse_common(kind, changed, "properties")[1]
+
+
+def _as_field(definition: PropertyDefinition, value: PropertyValue) -> object:
+    if definition.default == NEVER_MS and value == NEVER_MS:
+        return None
+    if not isinstance(value, list):
+        return value
+    if definition.form is not PropertyForm.QUANTITY:
+        return tuple(dict.fromkeys(str(entry) for entry in value))
+    parts = [str(entry).partition("=") for entry in value]
+    return {name.strip(): int(amount) for name, _, amount in parts}
+
+
+def _as_value(definition: PropertyDefinition, field: Any) -> PropertyValue:  # noqa: ANN401 - of any record
+    match field:
+        case None:
+            return definition.default
+        case dict():
+            return [f"{name}={amount}" for name, amount in sorted(field.items())]
+        case tuple():
+            return list(field)
+        case _:
+            return field  # type: ignore[no-any-return]

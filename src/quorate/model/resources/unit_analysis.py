@@ -1,0 +1,170 @@
+"""Classify a systemd unit by what the cluster must do to run it on one node only (decision 0207).
+
+A unit's effects can reach beyond its cgroup, so there are three cases:
+
+- Killing its cgroup stops the unit.
+- Only its stop commands undo its effects. Its group requires the proof `watchdog`.
+- The unit is refused, because the cluster could not stop it.
+
+The input is the output of `systemctl show` (org.freedesktop.systemd1(5)).
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import Final
+
+from quorate.model.base import LocalValue
+from quorate.model.formatting import join_names
+from quorate.model.resources.units import SUFFIX, TYPE_PREFIX
+
+Settings = Mapping[str, str]
+"""The properties of one unit. Several commands of one property are separate lines."""
+
+_REQUIRED: Final = ("Requires", "BindsTo")
+_PULLED: Final = (*_REQUIRED, "Wants", "Upholds")
+_TIED: Final = ("ConsistsOf", "BoundBy", "PropagatesStopTo")
+_COMMANDS: Final = ("ExecStartPre", "ExecStart", "ExecStartPost", "ExecStop", "ExecStopPost")
+PROPERTIES: Final = (
+    *("Id", "LoadState", "Type", "RemainAfterExit", "PAMName", "TriggeredBy", "UnitFileState", "After"),
+    *("FragmentPath", "What", "Where", "WantedBy", "RequiredBy"),
+    *_PULLED,
+    *_TIED,
+    *_COMMANDS,
+)
+"""The properties that `analyze_unit` reads."""
+
+_PROGRAM: Final = re.compile(r"(?:path=|\s-c\s|&&|\|\||[^\s];|\s(?:exec|env)\s|/env\s)\s*([^\s;]+)")
+"""Matches a word in command position, also inside a shell command."""
+_NOTHING: Final = frozenset({"true", "echo", ":"})
+_STARTERS: Final = frozenset(
+    {"docker", "docker-compose", "podman", "podman-compose", "nerdctl", "ctr", "lxc", "lxc-start", "incus"}
+    | {"machinectl", "virsh", "systemd-run", "runuser"}
+)
+"""Programs whose containers, VMs or processes run outside their caller's cgroup."""
+_ENGINES: Final = frozenset({"docker.service", "docker.socket", "containerd.service", "podman.socket"})
+_CHANGERS: Final = frozenset(
+    {"ifconfig", "ifup", "wg-quick", "iptables", "ip6tables", "nft", "ipvsadm"}
+    | {"mount", "umount", "exportfs", "cryptsetup", "vgchange", "lvchange", "drbdadm", "zpool"}
+)
+"""Programs whose changes to the machine outlive all processes."""
+_IP_CHANGE: Final = re.compile(r"\bip\s[^;|&]*\b(add|del|delete|replace|set|flush)\b")
+"""Matches an `ip` call that changes something. Many units only use it to wait for an address."""
+_UNIT_START: Final = re.compile(r"\b(systemctl|service|invoke-rc\.d)\s[^;|&]*\b(re)?start\b")
+_AT_BOOT: Final = frozenset({"local-fs.target", "remote-fs.target", "multi-user.target", "sysinit.target"})
+
+
+class UnitAnalysis(LocalValue, kw_only=True):
+    """A unit's member units, and how it must be stopped. The texts continue a sentence after the unit's name."""
+
+    refusal: str = ""
+    """Why the unit cannot be a resource, and what to use instead."""
+    fault: str = ""
+    """Why this machine cannot start the unit now, although it has the unit."""
+    needs_stop: str = ""
+    """Why it is not enough to kill the processes of the unit."""
+    members: tuple[str, ...] = ()
+    """The unit, its sockets and timers, and the units that start and stop with it, in the order of their stop."""
+    triggers: tuple[str, ...] = ()
+    """The members that are enabled. They would start at boot, so they must start with the unit."""
+
+
+def related_units(settings: Settings) -> frozenset[str]:
+    """Return the other units whose settings `analyze_unit` needs, too."""
+    mounts = {name for name in _names(settings, *_REQUIRED) if name.endswith(".mount")} - {"-.mount"}
+    return frozenset(_parts(settings) | _names(settings, "TriggeredBy") | mounts)
+
+
+def analyze_unit(unit: str, known: Mapping[str, Settings]) -> UnitAnalysis:
+    """Classify a unit. `known` has the settings of the unit and, transitively, of its related units."""
+    own = known[unit]
+    if own["LoadState"] == "masked":
+        return UnitAnalysis(fault=f"is masked; to use it, run: systemctl unmask {unit}")
+    if own["LoadState"] != "loaded":
+        return UnitAnalysis(fault=f"cannot be loaded ({own['LoadState']}); see: systemctl status {unit}")
+    services = _with_parts(unit, known)
+    triggers = sorted({name for one in services for name in _names(known[one], "TriggeredBy")})
+    parts = sorted(set(services) - {unit, *triggers})
+    later = [part for part in parts if unit in _names(known[part], "After")]
+    mounts = (known[name] for one in services for name in sorted(related_units(known[one])) if name.endswith(".mount"))
+    mounted = next((mount for mount in mounts if _is_mounted_on_demand(mount) and mount["Id"] not in parts), None)
+    return UnitAnalysis(
+        refusal=_refusal(unit, own) or (_mount_refusal(mounted) if mounted is not None else ""),
+        needs_stop=_need_of_stop(own, parts),
+        members=(*triggers, *later, unit, *(part for part in parts if part not in later)),
+        triggers=tuple(
+            name for name in (*triggers, *parts) if known[name].get("UnitFileState", "").startswith("enabled")
+        ),
+    )
+
+
+def _refusal(unit: str, own: Settings) -> str:
+    if own["Id"] != unit:  # two resources could run the same unit under two names
+        return f"is another name of {own['Id']}; use the type {_type_of(own['Id'])}"
+    if own["Type"] == "oneshot" and _programs(own, *_COMMANDS) <= _NOTHING:
+        others = sorted(name for name in _names(own, *_TIED) or _names(own, *_PULLED) if name.endswith(SUFFIX))
+        types = [_type_of(name) for name in others] or [f"the unit with the program, such as {_type_of(unit)}@NAME"]
+        each = "one resource for each of " if len(types) > 1 else ""
+        return f"runs no program, and only starts other units; use {each}{join_names(types)}"
+    if own["Type"] == "oneshot" and own["RemainAfterExit"] != "yes":
+        return "exits after its command; use the type scheduled_job, or set RemainAfterExit=yes in the unit"
+    if "su" in _programs(own, "ExecStart"):
+        return "starts its program with su, which moves the program out of the unit; set User= in the unit instead"
+    return ""
+
+
+def _is_mounted_on_demand(mount: Settings) -> bool:
+    """Return True if systemd mounts this disk or share for the units that need it, and not at every boot."""
+    source = mount.get("What", "")
+    has_data = source.startswith("/") or ":" in source
+    return has_data and bool(mount.get("FragmentPath")) and not _names(mount, "WantedBy", "RequiredBy") & _AT_BOOT
+
+
+def _mount_refusal(mount: Settings) -> str:
+    return (
+        f"lets systemd mount {mount['Where']}, which would stay mounted after a move; remove this mount from "
+        "/etc/fstab or from the units, and let a File System resource mount it"
+    )
+
+
+def _need_of_stop(own: Settings, parts: list[str]) -> str:
+    programs = _programs(own, *_COMMANDS)
+    if starters := sorted(programs & _STARTERS) or sorted(_names(own, *_PULLED) & _ENGINES):
+        return f"uses {join_names(starters)}, so its programs can run outside of the unit"
+    if own["RemainAfterExit"] == "yes":
+        return "stays active without a process"
+    if parts:
+        return f"has companions ({join_names(parts)})"
+    if any(_UNIT_START.search(own.get(one, "")) for one in ("ExecStartPre", "ExecStart", "ExecStartPost")):
+        return "starts other units with a command"
+    changes_network = any(_IP_CHANGE.search(own.get(one, "")) for one in _COMMANDS)
+    if changers := sorted(programs & (_CHANGERS | {"ip"} if changes_network else _CHANGERS)):
+        return f"changes the machine with {join_names(changers)}"
+    return "opens a login session, which is outside of the unit" if own.get("PAMName") else ""
+
+
+def _parts(settings: Settings) -> set[str]:
+    """Return the units that stop together with a unit. Mere dependencies, such as rpcbind, do not count."""
+    return _names(settings, "ConsistsOf") | (_names(settings, *_PULLED) & _names(settings, *_TIED))
+
+
+def _with_parts(unit: str, known: Mapping[str, Settings]) -> list[str]:
+    found = [unit]
+    for one in found:
+        found += sorted(_parts(known[one]).difference(found))
+    return found
+
+
+def _names(settings: Settings, *properties: str) -> set[str]:
+    # systemctl puts a name with a backslash in quotation marks, and doubles the backslash.
+    words = (word for one in properties for word in settings.get(one, "").split())
+    return {word[1:-1].replace("\\\\", "\\") if word.startswith('"') else word for word in words}
+
+
+def _programs(settings: Settings, *properties: str) -> set[str]:
+    return {word.rpartition("/")[2] for one in properties for word in _PROGRAM.findall(settings.get(one, ""))}
+
+
+def _type_of(unit: str) -> str:
+    return f"{TYPE_PREFIX}{unit.removesuffix(SUFFIX)}"

@@ -1,0 +1,294 @@
+"""Track the processes, addresses and units of this node's resources, and terminate them without the hosts.
+
+See design §2 and §4 rule 10. A handle identifies a process, an address or a systemd unit that a resource uses. Each
+handle is written to the list file before a resource host starts or adds it.
+
+Processes are killed through pidfds, so a reused PID is never hit. Addresses are deleted. Everything is gone once every
+pidfd has reported its process's exit.
+
+The sentinel imports this module, so it uses only the standard library.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import fcntl
+import functools
+import json
+import os
+import select
+import signal
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import Final
+
+from quorate.adapters.file_systems import clear_shutdown_markers, force_release, force_release_network
+from quorate.adapters.kernel.interfaces import delete_address
+from quorate.adapters.process import kernel
+from quorate.adapters.process.proc import start_time_ticks
+from quorate.adapters.replicated_disks import take_down_in_child
+from quorate.files.cgroups import destroy_cgroup
+from quorate.files.unit_permissions import forbid_start, kill_and_forbid, stop_list_path
+from quorate.node.hardening import log
+from quorate.node.sentinel.agent_stop import AgentStopper
+from quorate.runtime.own_programs import python_module
+from quorate.runtime.process_setup import quorate_environment
+from quorate.wire.handles import (
+    AddressHandle,
+    BadHandleMessage,
+    CgroupHandle,
+    FileSystemHandle,
+    Holding,
+    NetworkFileSystemHandle,
+    OtherHandle,
+    ProcessHandle,
+    ReplicatedDiskHandle,
+    UnitHandle,
+    holding_from_json,
+    holding_to_json,
+)
+
+
+class HandleRegistry:
+    """The list of the handles that resources currently use, and of the node incarnation that started them."""
+
+    def __init__(self, path: Path, boot_id: str, agents: AgentStopper | None = None) -> None:
+        """Load the list that a previous sentinel left.
+
+        After a reboot, none of its processes or addresses exists, but its incarnation is still needed. Without
+        `agents`, only a reboot undoes what an OCF agent has changed.
+        """
+        self._path = path
+        self._boot_id = boot_id
+        self._agents = agents
+        self._waiting_agents: set[Holding] = set()
+        self.incarnation = ""
+        self.same_boot = False
+        self.held: dict[Holding, str] = {}
+        self.resources: dict[Holding, str] = {}
+        """The ID of the resource that uses each handle, as far as this sentinel knows."""
+        self._batching = self._dirty = False
+        self._read()
+
+    def _read(self) -> None:
+        try:
+            raw = json.loads(self._path.read_text())
+            self.incarnation = str(raw["incarnation"])
+            self.same_boot = raw["boot_id"] == self._boot_id
+            if self.same_boot:
+                items = [(holding_from_json(item["holding"]), item) for item in raw["held"]]
+                self.held = {own: str(item["host"]) for own, item in items}
+                self.resources = {own: str(item["resource_id"]) for own, item in items}
+        except FileNotFoundError:
+            return
+        except (ValueError, KeyError, TypeError, RecursionError, BadHandleMessage):
+            # A corrupt list may or may not predate the last reboot. So the sentinel must not confirm that everything on
+            # it is gone.
+            self.same_boot = False
+
+    def begin_incarnation(self, incarnation: str) -> None:
+        """Record that all handles from now on belong to this incarnation."""
+        if incarnation != self.incarnation:
+            self.incarnation = incarnation
+            self._try_write()
+
+    @contextlib.contextmanager
+    def batch_writes(self) -> Iterator[None]:
+        """Defer writing the list to the end of the block, because hundreds of addresses can come online together.
+
+        Raises OSError if the list cannot be written.
+        """
+        self._batching = True
+        try:
+            yield
+        finally:
+            self._batching = False
+        if self._dirty:
+            self._write()
+
+    def add(self, handle: Holding, host: str, resource: str = "") -> None:
+        """Add a handle before a resource host starts or adds it. Raises OSError if the list cannot be written."""
+        if isinstance(handle, FileSystemHandle):
+            clear_shutdown_markers(handle.number)
+        self.held[handle] = host
+        self.resources[handle] = resource
+        self._write()
+
+    def remove(self, handle: Holding) -> None:
+        """Remove a handle that no longer exists."""
+        self.resources.pop(handle, None)
+        if self.held.pop(handle, None) is not None:
+            self._try_write()
+
+    def rename_host(self, host: str, new_name: str) -> None:
+        """Move the handles of a resource host to its new name."""
+        self.held = {handle: new_name if owner == host else owner for handle, owner in self.held.items()}
+        self._try_write()
+
+    def clear(self) -> None:
+        """Empty the list, because resources use no process or address any more."""
+        self.held.clear()
+        self.resources.clear()
+        self._try_write()
+        self.forget_stops(has_hosts=False)
+
+    def forget_stops(self, *, has_hosts: bool) -> None:
+        """Forget the agents' earlier stops, which prove nothing once the agents may start again."""
+        self._waiting_agents.clear()
+        if self._agents is not None:
+            self._agents.forget(has_hosts=has_hosts)
+
+    def terminate(self, handle: Holding) -> int:
+        """Start terminating a handle, like `terminate_handle`. For an agent's changes, call its `stop`."""
+        if not isinstance(handle, OtherHandle) or self._agents is None:
+            return terminate_handle(handle)
+        if self._agents.has_stopped(handle.resource):
+            return -1
+        # The first call starts no process: everything else must be killed or frozen within G.
+        if handle in self._waiting_agents and self._agents.is_due:
+            others = (held for held in (*reversed(self.held), handle) if isinstance(held, OtherHandle))
+            resources = dict.fromkeys(held.resource for held in others)
+            if not any(_still_runs(held) for held, own in self.resources.items() if own in resources):
+                self._agents.begin(resources)
+        self._waiting_agents.add(handle)
+        return kernel.create_timerfd(AGENT_STOP_CHECK_S)
+
+    def _try_write(self) -> None:
+        """Write the list, and only log a failure: surplus entries are harmless, but an exception would be fatal."""
+        try:
+            self._write()
+        except OSError as problem:
+            log(f"the list of what resources use cannot be written: {problem}")
+
+    def _write(self) -> None:
+        self._dirty = self._batching
+        if self._batching:
+            return
+        items = ",".join([_entry(one, host, self.resources.get(one, "")) for one, host in self.held.items()])
+        head = json.dumps({"boot_id": self._boot_id, "incarnation": self.incarnation})
+        temporary = self._path.with_name(self._path.name + ".new")
+        temporary.write_text(f'{head[:-1]},"held":[{items}]}}')
+        temporary.replace(self._path)  # no fsync: the file must survive processes, not the machine
+
+
+def _still_runs(handle: Holding) -> bool:
+    """Kill a handle's processes. Return True if one is left, which could redo what `stop` has undone."""
+    descriptor = terminate_handle(handle) if isinstance(handle, ProcessHandle | CgroupHandle) else -1
+    if descriptor >= 0:
+        os.close(descriptor)
+    return descriptor >= 0
+
+
+@functools.lru_cache(maxsize=2048)
+def _entry(handle: Holding, host: str, resource: str) -> str:
+    """Return one entry of the list as JSON. The whole list is written at each start of a program."""
+    return json.dumps({"holding": holding_to_json(handle), "host": host, "resource_id": resource})
+
+
+def in_termination_order(held: Iterable[Holding]) -> list[Holding]:
+    """Sort handles in the order in which they must be terminated: file systems and disks last.
+
+    If ext4 is shut down during a write, the kernel can tell the program that lost data is on disk. So the program is
+    killed first, before it can acknowledge that data to anybody.
+    """
+    last = (FileSystemHandle, NetworkFileSystemHandle, ReplicatedDiskHandle)
+    return sorted(held, key=lambda handle: isinstance(handle, last))
+
+
+CGROUP_CHECK_S: Final = 0.005
+"""Seconds between attempts to remove a cgroup whose processes were killed."""
+UNIT_STOP_CHECK_S: Final = 0.1
+"""Seconds between checks of a unit that is already being stopped."""
+AGENT_STOP_CHECK_S: Final = 0.05
+"""Seconds between checks whether an OCF agent has stopped."""
+NO_SUCH_PROCESS: Final = frozenset({errno.ESRCH, errno.ENOENT, errno.EINVAL})
+"""The errors of pidfd_open for a PID that is unused or now belongs to a thread. For a thread, kernels differ."""
+
+
+def terminate_handle(handle: Holding) -> int:
+    """Start terminating one handle: kill the process, delete the address, or shut down the file system.
+
+    Return -1 if it no longer exists. Otherwise return a descriptor, and call this function again when that becomes
+    readable: a file system may still be in use after the process that should shut it down has exited. Raises OSError if
+    the handle may still exist and cannot be terminated. The sentinel must then not confirm that everything is gone.
+    """
+    match handle:
+        case AddressHandle(interface_index=index, address=address, prefix_length=length):
+            delete_address(index, address, length)  # an interface that was removed took the address with it
+            return -1
+        case ProcessHandle():
+            return _kill_process(handle)
+        case CgroupHandle():
+            return -1 if destroy_cgroup(Path(handle.folder)) else kernel.create_timerfd(CGROUP_CHECK_S)
+        case UnitHandle():
+            return _terminate_unit(handle)
+        case FileSystemHandle():
+            return force_release(handle.device, handle.number)
+        case NetworkFileSystemHandle():
+            return force_release_network(handle.source)
+        case ReplicatedDiskHandle():
+            return take_down_in_child(handle.minor)
+        case OtherHandle():
+            # Without the resource type, only a reboot undoes it. This pidfd never becomes readable.
+            return os.pidfd_open(os.getpid())
+
+
+def _terminate_unit(handle: UnitHandle) -> int:
+    """Kill a unit. If it has a stop list, start a program that lets systemd stop it instead."""
+    try:
+        stop_list = stop_list_path(handle.unit).open("rb")
+    except FileNotFoundError:
+        return kill_and_forbid(handle.unit, handle.control_group)
+    forbid_start(handle.unit)
+    with stop_list:
+        try:
+            fcntl.flock(stop_list, fcntl.LOCK_EX | fcntl.LOCK_NB)  # the program inherits this lock
+        except BlockingIOError:
+            return kernel.create_timerfd(UNIT_STOP_CHECK_S)
+        argv = python_module("quorate.resource_host.facilities.unit_stop", handle.unit)
+        lock = [(os.POSIX_SPAWN_DUP2, stop_list.fileno(), 0)]
+        pid = os.posix_spawn(argv[0], argv, quorate_environment(), file_actions=lock, setsigmask=())  # noqa: TID251 - sentinel
+        return os.pidfd_open(pid)
+
+
+def _kill_process(handle: ProcessHandle) -> int:
+    try:
+        descriptor = os.pidfd_open(handle.pid)
+    except OSError as problem:
+        if problem.errno in NO_SUCH_PROCESS:
+            return -1
+        raise
+    try:
+        poll = select.poll()
+        poll.register(descriptor, select.POLLIN)
+        # A readable pidfd means that the whole process has exited, but has not been reaped yet.
+        if poll.poll(0) or start_time_ticks(handle.pid) != handle.start_time_ticks:
+            os.close(descriptor)
+            return -1
+        signal.pidfd_send_signal(descriptor, signal.SIGKILL)  # noqa: TID251 - a registered process
+    except (ProcessLookupError, FileNotFoundError):
+        os.close(descriptor)
+        return -1
+    except OSError:
+        os.close(descriptor)
+        raise
+    return descriptor
+
+
+def close_and_reap(descriptor: int) -> None:
+    """Close a descriptor from `terminate_handle` that has become readable, and reap its process if it is a child."""
+    with contextlib.suppress(OSError):  # most descriptors do not belong to children of the sentinel
+        os.waitid(os.P_PIDFD, descriptor, os.WEXITED | os.WNOHANG)
+    os.close(descriptor)
+
+
+def boot_id(path: Path) -> str:
+    """Return an ID for this machine's current boot: the kernel's boot ID plus a random part.
+
+    The ID is kept in a file that a reboot removes. The random part distinguishes lab nodes that share a kernel.
+    """
+    if not path.exists():
+        kernel = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
+        path.write_text(f"{kernel}.{os.urandom(4).hex()}")
+    return path.read_text()

@@ -1,0 +1,266 @@
+"""Receive the resource hosts' handles (processes and addresses), and terminate them without the hosts' help.
+
+See design §2 and §4 rule 10. The sentinel imports this module, so it uses only the standard library.
+"""
+
+from __future__ import annotations
+
+import os
+import selectors
+import socket
+import sys
+import time
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import Final
+
+from quorate.node.hardening import log
+from quorate.node.sentinel.daemon_connection import listen
+from quorate.node.sentinel.handles import HandleRegistry, close_and_reap, in_termination_order, terminate_handle
+from quorate.node.sentinel.processes import HOST_PREFIX, Children
+from quorate.runtime.clock import boot_time_s
+from quorate.wire import handles as messages
+from quorate.wire.handles import Holding, OtherHandle
+
+LEFTOVERS_TIMEOUT_S: Final = 2.0
+LEFTOVERS_RETRY_S: Final = 1.0
+
+
+def _peer_pid(connection: socket.socket) -> int:
+    """Return the PID of the connection's peer."""
+    return int.from_bytes(connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12)[:4], sys.byteorder)
+
+
+class LeftoversRemain(Exception):
+    """A process or address of a previous incarnation still exists."""
+
+
+class HandlesServer:
+    """Registers the processes and addresses of one node's resources, and terminates them.
+
+    `held` returns True if resource hosts may start something. `on_all_ended` is called when all processes and addresses
+    of an incarnation are certainly gone. `host_of` returns the name of the resource host with a given PID, or "": a
+    renamed host does not know its current name.
+    """
+
+    def __init__(
+        self,
+        handles: HandleRegistry,
+        selector: selectors.BaseSelector,
+        lease_is_valid: Callable[[], bool],
+        on_all_ended: Callable[[str], None],
+        host_of: Callable[[int], str] = lambda _: "",
+    ) -> None:
+        self.handles = handles
+        self._selector = selector
+        self._lease_is_valid = lease_is_valid
+        self._on_all_ended = on_all_ended
+        self._host_of = host_of
+        self._connections: dict[socket.socket, messages.LineSplitter] = {}
+        self._pending_descriptors: dict[str, set[int]] = {}
+        self._terminating: set[Holding] = set()
+        """The handles that a dead resource host left behind and that are being terminated."""
+
+    def listen(self, path: Path, previous: Iterable[int] = ()) -> None:
+        """Accept resource hosts on the Unix socket at `path`. `previous` are the connections from before a re-exec."""
+        for descriptor in previous:
+            self._accept(socket.socket(fileno=descriptor))
+        listen(path, self._selector, self._accept)
+
+    def descriptors(self) -> tuple[int, ...] | None:
+        """Return the open connections, for the hand-over in a re-exec.
+
+        Return None while a message is incomplete or something is being terminated, because that cannot be handed over.
+        """
+        if self._pending_descriptors or self._terminating:
+            return None
+        if any(splitter.is_incomplete for splitter in self._connections.values()):
+            return None
+        return tuple(connection.fileno() for connection in self._connections)
+
+    def _accept(self, connection: socket.socket) -> None:
+        splitter = self._connections[connection] = messages.LineSplitter()
+        self._selector.register(connection, selectors.EVENT_READ, lambda: self._read(connection, splitter))
+
+    def _read(self, connection: socket.socket, splitter: messages.LineSplitter) -> None:
+        try:
+            data = connection.recv(1 << 16)
+            if responses := self._respond_to_all(splitter.feed(data), _peer_pid(connection)) if data else []:
+                connection.sendall(b"".join(map(messages.encode, responses)))
+        except (OSError, messages.BadHandleMessage):
+            data = b""
+        if not data:
+            del self._connections[connection]
+            self._selector.unregister(connection)
+            connection.close()
+
+    def _respond_to_all(self, received: list[messages.HoldingMessage], process: int) -> list[messages.Answer]:
+        """Respond to all requests that arrived together, and write the list of handles only once."""
+        try:
+            with self.handles.batch_writes():
+                return [response for message in received if (response := self._respond(message, process)) is not None]
+        except OSError as problem:
+            requests = [message for message in received if isinstance(message, messages.Register | messages.Release)]
+            return [messages.Answer(message.request_id, granted=False, detail=str(problem)) for message in requests]
+
+    def _respond(self, message: messages.HoldingMessage, process: int) -> messages.Answer | None:
+        match message:
+            case messages.Register(request_id=request, host=host, resource_id=resource, holding=handle):
+                if not self._lease_is_valid():
+                    return messages.Answer(request, granted=False, detail="this node has no lease")
+                try:
+                    self.handles.add(handle, self._host_of(process) or host, resource)
+                except OSError as problem:
+                    return messages.Answer(request, granted=False, detail=str(problem))
+                return messages.Answer(request, granted=True)
+            case messages.Release(request_id=request, holding=handle):
+                self.handles.remove(handle)
+                return messages.Answer(request, granted=True)
+            case messages.Answer():
+                return None
+
+    # ---------------------------------------------------------------- termination
+
+    def wait_for_leftovers(self) -> str:
+        """Wait, without a timeout, until every process and address of a previous incarnation is gone.
+
+        This node must not take part in the cluster before that (rule 13). Return the incarnation that is certainly
+        dead, or "" if its list of handles is missing, corrupt, or older than the last boot.
+        """
+        while True:
+            try:
+                return self.terminate_leftovers()
+            except LeftoversRemain as problem:
+                log(
+                    f"programs or addresses are left from the last run of this node: {problem}; "
+                    "this node joins no cluster until they are gone (a reboot removes them)"
+                )
+                time.sleep(LEFTOVERS_RETRY_S)
+
+    def terminate_leftovers(self) -> str:
+        """Terminate the processes and addresses that a previous sentinel left since the last boot.
+
+        Return the incarnation that is certainly dead, or "". Raises LeftoversRemain if one of them remains; the node
+        must then not take part in the cluster (rule 13).
+        """
+        deadline = boot_time_s() + LEFTOVERS_TIMEOUT_S
+        while ending := self._start_terminating_leftovers():
+            with selectors.DefaultSelector() as poll:
+                for descriptor in ending:
+                    poll.register(descriptor, selectors.EVENT_READ)
+                while poll.get_map() and boot_time_s() < deadline:
+                    for key, _ in poll.select(deadline - boot_time_s()):
+                        poll.unregister(key.fd)
+            for descriptor in ending:
+                close_and_reap(descriptor)
+            if boot_time_s() >= deadline:
+                raise LeftoversRemain(f"still in use: {', '.join(map(str, ending.values()))}")
+        self.handles.clear()
+        return self.handles.incarnation if self.handles.same_boot else ""
+
+    def _start_terminating_leftovers(self) -> dict[int, Holding]:
+        """Start terminating everything on the list. Return what may still exist, by the descriptor to wait on."""
+        ending: dict[int, Holding] = {}
+        for held in in_termination_order(self.handles.held):
+            try:
+                descriptor = self.handles.terminate(held)
+            except OSError as problem:
+                raise LeftoversRemain(f"{held} cannot be stopped: {problem}") from problem
+            if descriptor >= 0:
+                ending[descriptor] = held
+        return ending
+
+    def terminate_all(self, incarnation: str, children: Children) -> None:
+        """Terminate all processes and addresses of resources, and call `on_all_ended` when they are gone.
+
+        Raises OSError if one cannot be terminated and may still exist. The sentinel then exits, and the kernel kills
+        its children. The next sentinel reads the same list and terminates the rest. The incarnation is never confirmed
+        dead before everything is gone.
+        """
+        descriptors = self._terminate_held()
+        for name, child in children.table.items():
+            if name.startswith(HOST_PREFIX) and child.pidfd >= 0:
+                descriptors[os.dup(child.pidfd)] = os.close  # `children` reaps the resource host
+                children.kill(name)
+        self._wait_for_exits(incarnation, descriptors)
+
+    def _terminate_held(self) -> dict[int, Callable[[int], None]]:
+        """Start terminating everything on the list. Return the descriptors to wait on, each with its close function."""
+        ordered = in_termination_order(self.handles.held)
+        return {descriptor: close_and_reap for held in ordered if (descriptor := self.handles.terminate(held)) >= 0}
+
+    def _wait_for_exits(self, incarnation: str, descriptors: dict[int, Callable[[int], None]]) -> None:
+        self._pending_descriptors[incarnation] = waiting = set(descriptors)
+        for descriptor, close in descriptors.items():
+            self._selector.register(
+                descriptor, selectors.EVENT_READ, self._exit_handler(incarnation, descriptor, close)
+            )
+        if not waiting:
+            self._finish_termination(incarnation)
+
+    def _exit_handler(self, incarnation: str, descriptor: int, close: Callable[[int], None]) -> Callable[[], None]:
+        def on_exit() -> None:
+            self._selector.unregister(descriptor)
+            close(descriptor)
+            waiting = self._pending_descriptors.get(incarnation, set())
+            waiting.discard(descriptor)
+            if not waiting and incarnation in self._pending_descriptors:
+                self._wait_for_exits(
+                    incarnation, self._terminate_held()
+                )  # also terminate what a resource host started while it was being killed
+
+        return on_exit
+
+    def _finish_termination(self, incarnation: str) -> None:
+        del self._pending_descriptors[incarnation]
+        self.handles.clear()
+        log(f"all programs and addresses of incarnation {incarnation} are gone")
+        self._on_all_ended(incarnation)
+
+    def is_clear_of(self, host: str) -> bool:
+        """Return True if a dead resource host has left no process or address. Retry terminating any that remain."""
+        self.on_host_exit(host)
+        left = (held for held, owner in self.handles.held.items() if owner == host)
+        return all(isinstance(held, OtherHandle) and not self.is_terminating for held in left)
+
+    @property
+    def is_terminating(self) -> bool:
+        """True from `terminate_all` until everything is gone."""
+        return bool(self._pending_descriptors)
+
+    def on_host_exit(self, host: str) -> None:
+        """Terminate the processes and addresses that a dead resource host left behind.
+
+        Each stays on the list until it is gone, so the sentinel never confirms too early.
+        """
+        if self._pending_descriptors:
+            return
+        left = [
+            held
+            for held, owner in self.handles.held.items()
+            # The next resource host starts the resource again here, and its type first removes what was left.
+            if owner == host and held not in self._terminating and not isinstance(held, OtherHandle)
+        ]
+        for held in left:
+            self._terminate_orphan(held)
+
+    def _terminate_orphan(self, held: Holding) -> None:
+        try:
+            descriptor = terminate_handle(held)
+        except OSError as problem:
+            log(f"what a resource host has left cannot be stopped: {problem}")
+            return  # it stays on the list until the whole incarnation is terminated
+        if descriptor >= 0:
+            self._terminating.add(held)
+            self._selector.register(descriptor, selectors.EVENT_READ, self._removal_handler(held, descriptor))
+        else:
+            self.handles.remove(held)
+
+    def _removal_handler(self, held: messages.Holding, descriptor: int) -> Callable[[], None]:
+        def on_exit() -> None:
+            self._selector.unregister(descriptor)
+            close_and_reap(descriptor)
+            self._terminating.discard(held)
+            self._terminate_orphan(held)
+
+        return on_exit

@@ -1,0 +1,112 @@
+"""Split a node's processes into cgroups, so that resources can be frozen and cannot starve the node.
+
+One cgroup is for the sentinel, the daemon and etcd, one for resource hosts and programs, and one for the rest, such as
+the console. All are below the cgroup in which the sentinel was started, which must be delegated to Quorate (systemd:
+`Delegate=yes`).
+
+Within a cgroup, the nice value applies per thread, so a program with hundreds of busy threads outweighs the daemon.
+Between cgroups only their weight counts. That requires the cgroup v2 `cpu` controller in the delegated cgroup.
+
+The resource hosts have their own cgroup below the one for resources, so that `adapters.program_cgroups` can add sibling
+cgroups with limits for programs. The kernel allows those only below a cgroup without processes.
+
+The sentinel imports this module, so it uses only the standard library.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from quorate.adapters.program_cgroups import HOSTS, is_delegated
+from quorate.files.cgroups import cgroup_directory, cgroup_of
+
+NODE, RESOURCES, TOOLS = "node", "resources", "tools"
+"""The names of the cgroups."""
+NODE_WEIGHT: Final = 1000
+RESOURCES_WEIGHT: Final = 100
+"""The `cpu.weight` of the cgroup for resources. 100 is the kernel's default."""
+_LIMITING: Final = ("memory", "pids")
+"""The cgroup controllers that limit a single program's memory and number of processes."""
+
+
+class CgroupsUnavailable(Exception):
+    """The node's cgroups could not be created, so all its processes share one. The message says why."""
+
+
+@dataclass(frozen=True, slots=True)
+class NodeCgroups:
+    """The cgroups of one node, below its delegated cgroup."""
+
+    top: Path
+
+    @property
+    def node(self) -> Path:
+        """The cgroup of the processes that the node cannot work without."""
+        return self.top / NODE
+
+    @property
+    def resources(self) -> Path:
+        """The cgroup of everything that the resource hosts start, except systemd units."""
+        return self.top / RESOURCES
+
+    @property
+    def hosts(self) -> Path:
+        """The cgroup of the resource hosts."""
+        return self.resources / HOSTS
+
+    @property
+    def tools(self) -> Path:
+        """The cgroup of all other processes. They have no CPU priority, and are never frozen."""
+        return self.top / TOOLS
+
+    @property
+    def has_weights(self) -> bool:
+        """True if the kernel distributes CPU time between the cgroups by weight."""
+        return (self.node / "cpu.weight").exists()
+
+
+def create_node_cgroups() -> NodeCgroups:
+    """Create this node's cgroups, and move the sentinel into the one with the highest weight.
+
+    The sentinel must be alone in its current cgroup. After a re-exec, the existing cgroups are reused. Raises
+    CgroupsUnavailable.
+    """
+    if not (name := cgroup_of()):
+        raise CgroupsUnavailable("this kernel does not have cgroup v2")
+    own = cgroup_directory(name)
+    if own.name == NODE and NodeCgroups(own.parent).hosts.is_dir():
+        return NodeCgroups(own.parent)
+    if not is_delegated(own):
+        raise CgroupsUnavailable(f"the cgroup {own} is not delegated to this node")
+    groups = NodeCgroups(own)
+    try:
+        offered = (own / "cgroup.controllers").read_text().split()
+        if (own / "cgroup.procs").read_text().split() != [str(os.getpid())]:
+            raise CgroupsUnavailable(f"the cgroup {own} also has other processes")
+        for group in (groups.node, groups.resources, groups.hosts, groups.tools):
+            group.mkdir(exist_ok=True)
+        (groups.node / "cgroup.procs").write_text("0")
+        _enable_controllers(own, [controller for controller in ("cpu", *_LIMITING) if controller in offered])
+        _enable_controllers(groups.resources, [controller for controller in _LIMITING if controller in offered])
+        if groups.has_weights:
+            (groups.node / "cpu.weight").write_text(str(NODE_WEIGHT))
+            (groups.resources / "cpu.weight").write_text(str(RESOURCES_WEIGHT))
+    except OSError as problem:
+        raise CgroupsUnavailable(f"the cgroup {own} cannot be divided: {problem.strerror}") from problem
+    return groups
+
+
+def join_cgroup(group: Path, process: int = 0) -> None:
+    """Move a process (by default this one) into the cgroup `group`. Do nothing if that no longer exists."""
+    with contextlib.suppress(OSError):
+        (group / "cgroup.procs").write_text(str(process))
+
+
+def _enable_controllers(group: Path, controllers: Sequence[str]) -> None:
+    """Enable these controllers for the children of `group`. Raises OSError."""
+    (group / "cgroup.subtree_control").write_text(" ".join(f"+{controller}" for controller in controllers))

@@ -1,0 +1,115 @@
+"""Let machines find each other without SSH: the user runs one command on each machine.
+
+One machine waits and shows a token for the others. It has the form of a join token: addresses, a certificate's
+fingerprint, and a secret. The certificate and the secret exist only for this validation. So nobody can eavesdrop, and
+only machines on which the command was run take part.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import hashlib
+import hmac
+import os
+import secrets
+import socket
+import ssl
+import tempfile
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import Final
+
+from quorate.adapters import pki
+from quorate.model.problems import Refused, error
+from quorate.node.validation.protocol import MAX_LINE_BYTES
+from quorate.node.validation.session import ValidationSession
+from quorate.wire.join_token import SECRET_BYTES, JoinToken, encode_token
+
+HELLO_TIMEOUT_S: Final = 5.0
+"""How long a connected machine has to send the secret."""
+CONNECT_TIMEOUT_S: Final = 5.0
+
+
+async def wait_for_machines(
+    count: int, own_name: str, endpoints: Iterable[tuple[str, int]], show: Callable[[str], None]
+) -> dict[str, ValidationSession]:
+    """Wait until `count` other machines have connected, and return their sessions by host name.
+
+    `endpoints` has this machine's addresses, all with the same port. `show` is called with the token for the other
+    machines. Raises Refused if the port is in use.
+    """
+    endpoints = tuple(endpoints)
+    port = endpoints[0][1]
+    secret = secrets.token_bytes(SECRET_BYTES)
+    found: dict[str, ValidationSession] = {}
+    complete = asyncio.Event()
+
+    async def welcome(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        expected, name = f"{secret.hex()} ".encode(), None
+        with contextlib.suppress(TimeoutError, OSError, ValueError, EOFError):
+            async with asyncio.timeout(HELLO_TIMEOUT_S):
+                # A line can be megabytes long, so none is read from an unauthenticated client.
+                if hmac.compare_digest(await reader.readexactly(len(expected)), expected):
+                    name = (await reader.readline()).decode(errors="replace").strip()
+        if name is None or complete.is_set():
+            writer.close()
+            return
+        while name in found or name == own_name:
+            name += "'"  # two machines with one host name are one of the faults that a validation finds
+        found[name] = ValidationSession(reader, writer)
+        if len(found) == count:
+            complete.set()
+
+    certificate, context = _own_certificate()
+    try:
+        server = await asyncio.start_server(welcome, port=port, ssl=context, limit=MAX_LINE_BYTES)
+    except OSError as problem:
+        raise Refused([error("validation_cannot_wait", port=port, problem=problem.strerror)]) from problem
+    show(encode_token(JoinToken(endpoints, hashlib.sha256(certificate).digest(), secret, 0)))
+    try:
+        await complete.wait()
+    finally:
+        server.close()  # the connections stay open
+    for session in found.values():
+        await session.begin()
+    return found
+
+
+def _own_certificate() -> tuple[bytes, ssl.SSLContext]:
+    """Return a new certificate in DER format, and a server TLS context that presents it."""
+    issued = pki.create_ca("quorate validate")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
+    with tempfile.TemporaryDirectory() as directory:
+        file = Path(directory, "certificate.pem")
+        file.write_bytes(issued.certificate + issued.key)
+        context.load_cert_chain(file)
+    return ssl.PEM_cert_to_DER_cert(issued.certificate.decode()), context
+
+
+async def connect(token: JoinToken) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    """Connect to the waiting machine, and return once all machines have connected. Raises Refused."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE  # the fingerprint is checked instead
+    why: list[str] = []
+    for host, port in token.endpoints:
+        try:
+            async with asyncio.timeout(CONNECT_TIMEOUT_S):
+                reader, writer = await asyncio.open_connection(host, port, ssl=context, limit=MAX_LINE_BYTES)
+        except (OSError, TimeoutError) as problem:
+            why.append(f"{host}: {os.strerror(problem.errno) if problem.errno else 'no response'}")
+            continue
+        shown = writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
+        if shown is not None and hashlib.sha256(shown).digest() == token.fingerprint:
+            writer.write(f"{token.secret.hex()} {socket.gethostname()}\n".encode())
+            await writer.drain()
+            if await reader.readline():
+                return reader, writer
+            why.append(f"{host}: it has refused this machine, or was interrupted")
+        else:
+            why.append(f"{host}: another machine responds")
+        writer.close()
+    raise Refused([error("validation_nobody_waits", problems="; ".join(why))])

@@ -1,0 +1,71 @@
+"""The badge (icon and label) for each state of a group, resource or node."""
+
+from __future__ import annotations
+
+from quorate.model.formatting import readable
+from quorate.model.resources.workload import GroupState, ShownResourceState
+from quorate.schema.objects import DesiredState, NodeView
+
+Badge = tuple[str, str]
+"""An icon's name, and the label that says the same."""
+
+
+def group_badge(state: GroupState, desired: DesiredState, *, at_risk: bool = False, is_old: bool = False) -> Badge:
+    """Return the badge for a group's state. `at_risk` means that one node failure would take it offline."""
+    if is_old and state != "suspended":  # a node knows this state without the store
+        return "old", f"was {readable(state)}"
+    match state:
+        case "online":
+            return ("risk", "online, at risk") if at_risk else ("on", "online")
+        case "starting":
+            return "half", "coming online"
+        case "stopping":
+            return "half", "going offline"
+        case "offline":
+            return ("off", "offline by request") if desired == "offline" else ("fail", "offline")
+        case "on_hold":
+            return "wait", "on hold"
+        case "suspended":
+            return "wait", "suspended"
+        case "partly_online":
+            return "risk", "partly online"
+        case "failed":
+            return "fail", "failed"
+
+
+def resource_badge(state: ShownResourceState, desired: DesiredState) -> Badge:
+    """Return the badge for a resource's state."""
+    match state:
+        case "online":
+            return "on", "online"
+        case "starting":
+            return "half", "coming online"
+        case "stopping":
+            return "half", "going offline"
+        case "offline":
+            return ("off", "offline by request") if desired == "offline" else ("wait", "offline")
+        case "failed":
+            return "fail", "failed"
+        case "suspended":
+            return "wait", "suspended"
+        case "unable_to_stop":
+            return "fail", "does not stop"
+
+
+def node_badge(node: NodeView) -> Badge:
+    """Return the badge for a node's state."""
+    match node.state:
+        case "up":
+            return ("risk", "not heard by others") if node.suspected else ("on", "up")
+        case "suspended":
+            return "wait", "suspended"
+        case "paused":
+            return "pause", "paused"
+        case "draining" | "stopping" | "joining":
+            return "half", node.state
+        case "being_evicted":
+            return "half", "being evicted"
+        case "down":
+            return "down", "down"
+        case "in_quarantine":
+            return "down", "kept out"

@@ -1,0 +1,37 @@
+"""Formats the instances of a cloned group."""
+
+from __future__ import annotations
+
+from quorate.model.formatting import join_names, readable
+from quorate.output.page import Section, Table
+from quorate.schema.objects import CloneView, GroupView
+
+MAX_ROWS = 8
+"""With more nodes than this, nodes in the same state share a row."""
+
+
+def location_text(group: GroupView) -> str:
+    """Return where a group runs: its owner, both nodes of a move, or the number of nodes with an instance."""
+    if group.copies is not None:
+        return group.copies.place if group.desired_state == "online" or group.copies.working else ""
+    return f"{group.owner} → {group.moving_to}" if group.moving_to else group.owner
+
+
+def runs_on(group: GroupView, node: str) -> bool:
+    """Return True if the node owns the group or has an instance of it."""
+    instances = group.copies.nodes if group.copies is not None else ()
+    return group.owner == node or any(one.node == node and one.state != "offline" for one in instances)
+
+
+def instances_section(instances: CloneView | None) -> tuple[Section, ...]:
+    """Return the table of a cloned group's instances, or nothing if the group is not cloned."""
+    if instances is None:
+        return ()
+    alike: dict[tuple[str, str, str], list[str]] = {}
+    for one in instances.nodes:
+        alike.setdefault((one.state, one.detail, one.node * (len(instances.nodes) <= MAX_ROWS)), []).append(one.node)
+    rows = tuple(
+        (join_names(nodes) if len(nodes) <= 3 else f"{len(nodes)} nodes", readable(state), detail or "-")
+        for (state, detail, _), nodes in alike.items()
+    )
+    return (Section("Instances", table=Table(("node", "state", "detail"), rows)),)

@@ -1,0 +1,138 @@
+"""Register with the sentinel the handles (processes and addresses) of this host's resources (design §2).
+
+The resource host registers a process or address before starting or adding it, and releases the handle once it is gone.
+If the sentinel does not respond, the process is not started and the address is not added.
+
+The resource host connects to the sentinel on the first request, and reconnects if the connection is lost. On a new
+connection, it first re-registers all its handles, so that a restarted sentinel knows them too.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import itertools
+from pathlib import Path
+from typing import Final, TypeVar
+
+from quorate.runtime.tasks import start_task
+from quorate.sdk.facilities import HoldRefused
+from quorate.wire.handles import Answer, BadHandleMessage, Holding, LineSplitter, Register, Release, encode
+
+RESPONSE_TIMEOUT_S: Final = 0.5
+"""The timeout for the sentinel's response, which normally takes a millisecond.
+
+If the sentinel stops responding, the lease expires soon afterwards."""
+READ_BUFFER_BYTES: Final = 1 << 16
+"""The read buffer size. If hundreds of addresses come online together, each event loop iteration is slow, so all
+responses must be read in a few iterations."""
+_TIMEOUT_SLICES: Final = 5
+"""The number of slices into which the timeout is divided.
+
+On a busy machine, the resource host may stall although the response arrived long ago. Such a stall uses up only one
+slice."""
+
+
+T = TypeVar("T")
+
+
+class HandlesClient:
+    """Registers and releases processes and addresses with the sentinel.
+
+    If `path` is None, as in tests, every request is granted without a sentinel.
+    """
+
+    def __init__(self, host: str, path: Path | None) -> None:
+        self._host = host
+        self._path = path
+        self._writer: asyncio.StreamWriter | None = None
+        self._reading: asyncio.Task[None] | None = None
+        self._waiting: dict[int, asyncio.Future[Answer]] = {}
+        self._numbers = itertools.count(1)
+        self._held: dict[tuple[str, Holding], None] = {}
+        self._connecting: asyncio.Task[asyncio.StreamWriter] | None = None
+
+    async def register(self, resource_id: str, handle: Holding) -> None:
+        """Register a process or address with the sentinel before it is started or added.
+
+        Raises HoldRefused if the sentinel refuses the request, or does not respond in time.
+        """
+        if self._path is None:
+            return
+        response = await self._request(Register(next(self._numbers), self._host, resource_id, handle))
+        if not response.granted:
+            raise HoldRefused(f"the sentinel refuses what the resource needs: {response.detail}")
+        self._held[resource_id, handle] = None
+
+    async def release(self, resource_id: str, handle: Holding) -> None:
+        """Notify the sentinel that a process or address no longer exists.
+
+        If the sentinel does not respond, it finds out from the next connection, or from its own check.
+        """
+        if self._path is None:
+            return
+        self._held.pop((resource_id, handle), None)
+        with contextlib.suppress(HoldRefused):
+            await self._request(Release(next(self._numbers), self._host, resource_id, handle))
+
+    async def _request(self, request: Register | Release) -> Answer:
+        try:
+            writer = await self._connected()
+            response: asyncio.Future[Answer] = asyncio.get_running_loop().create_future()
+            self._waiting[request.request_id] = response
+            writer.write(encode(request))
+            return await _wait_for(response)
+        except (OSError, TimeoutError) as problem:
+            self.close()
+            raise HoldRefused(f"the sentinel does not respond: {str(problem) or 'timeout'}") from problem
+        finally:
+            self._waiting.pop(request.request_id, None)
+
+    async def _connected(self) -> asyncio.StreamWriter:
+        if self._writer is not None:
+            return self._writer
+        if self._connecting is None:
+            self._connecting = start_task(self._connect(), "connection to the sentinel", raises=OSError)
+        return await _wait_for(self._connecting)
+
+    async def _connect(self) -> asyncio.StreamWriter:
+        assert self._path is not None
+        reader, writer = await asyncio.open_unix_connection(self._path)
+        self._writer = writer
+        self._reading = start_task(self._read(reader, writer), "answers of the sentinel")
+        for resource_id, handle in self._held:
+            writer.write(encode(Register(next(self._numbers), self._host, resource_id, handle)))
+        return writer
+
+    async def _read(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        splitter = LineSplitter()
+        with contextlib.suppress(OSError, BadHandleMessage):
+            while data := await reader.read(READ_BUFFER_BYTES):
+                for message in splitter.feed(data):
+                    waiting = self._waiting.get(message.request_id)
+                    if isinstance(message, Answer) and waiting is not None and not waiting.done():
+                        waiting.set_result(message)
+        if self._writer is writer:
+            self.close()
+
+    def close(self) -> None:
+        """Close the connection to the sentinel."""
+        if self._connecting is not None:
+            self._connecting.cancel()
+            self._connecting = None
+        if self._writer is not None:
+            self._writer.close()
+            self._writer = None
+        if self._reading is not None:
+            self._reading.cancel()
+            self._reading = None
+        for response in self._waiting.values():
+            if not response.done():
+                response.set_exception(ConnectionResetError("the connection to the sentinel was lost"))
+
+
+async def _wait_for(response: asyncio.Future[T]) -> T:
+    for _ in range(_TIMEOUT_SLICES):
+        if (await asyncio.wait({response}, timeout=RESPONSE_TIMEOUT_S / _TIMEOUT_SLICES))[0]:
+            return response.result()
+    raise TimeoutError

@@ -1,0 +1,116 @@
+"""Record which OCF agents were started on this node and have not been stopped (decision 0208).
+
+An agent's files, such as a symlink in /etc/cron.d, outlive its processes and even a reboot. So the resource host writes
+a *start marker* to disk before an agent starts, and deletes it once the agent has stopped. A marker for a resource that
+is not running here means that the cluster started it and never stopped it.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Literal
+
+from quorate.adapters.process.proc import start_time_ticks
+from quorate.files.paths import create_directory, write_file
+from quorate.files.start_markers import SUFFIX, marker_path, noted_resources
+from quorate.model.base import CorruptData, Value, decode, encode, replace
+from quorate.wire.host_channel import Open
+
+AgentAction = Literal["probe", "stop if found", "undo"]
+"""What an agent does about a resource that is not running in this host. *undo* calls `stop` regardless of `monitor`."""
+
+
+class StartMarker(Value, frozen=True):
+    """What a resource host needs to stop a resource that another host, or an earlier boot, has started."""
+
+    spec: Open
+    """The resource's spec at its start. The resource may have been changed or deleted since."""
+    token: int
+    changes_more: bool
+    """True if the agent changes the node beyond starting processes, which die with their resource host."""
+    host: str
+    """The name of the resource host that has started the resource."""
+    process: tuple[int, int]
+    """The PID and start time of that host."""
+
+
+class StartMarkers:
+    """The start markers of one node.
+
+    `directory` is persistent, and `volatile_directory` is a directory that a reboot clears.
+    """
+
+    def __init__(self, directory: Path, volatile_directory: Path, host: str) -> None:
+        self._directory = directory
+        self._volatile_directory = volatile_directory
+        self._host = host
+
+    def write(self, spec: Open, token: int, *, changes_more: bool) -> None:
+        """Record that this host is starting a resource. Blocks on fsync. Raises OSError."""
+        marker = StartMarker(spec, token, changes_more, self._host, (os.getpid(), start_time_ticks(os.getpid())))
+        _write(self._volatile_path(spec.resource_id), marker)
+        create_directory(self._directory, 0o700)
+        _write(self._directory / f"{spec.resource_id}{SUFFIX}", marker, durable=True)
+
+    def update(self, spec: Open, live_properties: set[str]) -> None:
+        """Update what `stop` needs: the properties in `live_properties`, re-encrypted secrets, new disks.
+
+        Raises OSError.
+        """
+        if (marker := self.read(spec.resource_id)) is None:
+            return
+        old = marker.spec.secrets
+        same = {name: one for name, one in spec.secrets.items() if name in old and old[name].set_by == one.set_by}
+        properties = {name: value for name, value in marker.spec.properties.items() if name not in live_properties}
+        properties |= {name: value for name, value in spec.properties.items() if name in live_properties}
+        may_use_disk = marker.spec.may_use_disk or spec.may_use_disk
+        started = replace(marker.spec, properties=properties, secrets={**old, **same}, may_use_disk=may_use_disk)
+        _write(self._volatile_path(spec.resource_id), replace(marker, spec=started))
+
+    def delete(self, resource_id: str) -> None:
+        """Delete the marker of a stopped resource. If that fails, the agent is merely called once more."""
+        for path in (self._directory / f"{resource_id}{SUFFIX}", self._volatile_path(resource_id)):
+            with contextlib.suppress(OSError):
+                path.unlink()
+
+    def read(self, resource_id: str) -> StartMarker | None:
+        """Return the marker of a resource, or None if there is no readable one."""
+        for path in (self._volatile_path(resource_id), self._directory / f"{resource_id}{SUFFIX}"):
+            with contextlib.suppress(OSError, CorruptData):
+                return decode(path.read_bytes(), StartMarker)
+        return None
+
+    def left_by_dead_host(self) -> Iterator[StartMarker]:
+        """Yield the markers that a dead host of this name has left since the last boot."""
+        renamed = 0
+        with contextlib.suppress(OSError, ValueError):
+            renamed = int((self._volatile_directory / f"{self._host}.pid").read_text())
+        for resource_id in noted_resources(self._directory):
+            marker = self.read(resource_id) if self._volatile_path(resource_id).exists() else None
+            if (
+                marker is not None
+                and (marker.host == self._host or marker.process[0] == renamed)
+                and not _is_running(*marker.process)
+            ):
+                yield marker  # after an upgrade, the earlier host keeps running under another name
+
+    def _volatile_path(self, resource_id: str) -> Path:
+        return marker_path(self._volatile_directory, resource_id)
+
+
+def _write(path: Path, marker: StartMarker, *, durable: bool = False) -> None:
+    directory = os.open(path.parent, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        write_file(directory, path.name, encode(marker), durable=durable)
+    finally:
+        os.close(directory)
+
+
+def _is_running(pid: int, start_time: int) -> bool:
+    try:
+        return start_time_ticks(pid) == start_time
+    except OSError:
+        return False

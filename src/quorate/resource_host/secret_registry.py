@@ -1,0 +1,124 @@
+"""Track the secrets that resource types have read, and mask them in everything that a resource host reports.
+
+Each resource has its own mask. With a shared mask, a program could print guesses, and see which of them is another
+resource's secret.
+"""
+
+from __future__ import annotations
+
+import io
+import os
+from collections.abc import Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, assert_never
+
+from quorate.model.base import replace
+from quorate.model.resources.clones import stored_id
+from quorate.model.resources.replication import DETAIL_TEXTS
+from quorate.model.secret_mask import SecretMask
+from quorate.runtime.overriding import override
+from quorate.wire import host_channel as channel
+
+if TYPE_CHECKING:
+    from typing_extensions import Buffer
+
+KEPT_VALUES: Final = 4
+"""How many values of one property are masked. A program can still be using a previous value."""
+MAX_LOG_LENGTH: Final = 500
+"""The maximum length of a log line from a resource type, in characters (behaviours 04 §4)."""
+MAX_DETAIL_LENGTH: Final = 2000
+"""The maximum length of a resource's status detail, in characters."""
+_NOTHING: Final = SecretMask()
+
+
+class SecretRegistry:
+    """The secrets of the resources of one resource host."""
+
+    def __init__(self) -> None:
+        self._values: dict[str, dict[str, list[Sequence[str]]]] = {}
+        self._masks: dict[str, SecretMask] = {}
+
+    def add(self, resource_id: str, name: str, parts: Sequence[str]) -> None:
+        """Mask these parts of a secret property from now on."""
+        properties = self._values.setdefault(stored_id(resource_id), {})
+        previous = properties.get(name, [])
+        if parts not in previous:
+            properties[name] = [*previous, parts][-KEPT_VALUES:]
+            self._masks[stored_id(resource_id)] = SecretMask(
+                part for values in properties.values() for value in values for part in value
+            )
+
+    def forget(self, resource_id: str) -> None:
+        """Forget the secrets of a resource that was deleted."""
+        self._values.pop(stored_id(resource_id), None)
+        self._masks.pop(stored_id(resource_id), None)
+
+    def mask_of(self, resource_id: str) -> SecretMask:
+        """Return the mask for one resource's messages. A clone instance shares the mask of its stored resource id."""
+        return self._masks.get(stored_id(resource_id), _NOTHING)
+
+    def mask_all(self, text: str) -> str:
+        """Return `text` with the secrets of all resources masked. Only root may see the result."""
+        for mask in tuple(self._masks.values()):
+            text = mask.mask(text)
+        return text
+
+    def mask_report(self, report: channel.Report) -> channel.Report:
+        """Return a report with its human-readable fields masked, and then truncated."""
+        match report:
+            case channel.State():
+                return self._mask_state(report)
+            case channel.InventoryReport():
+                return replace(report, states=tuple(map(self._mask_state, report.states)))
+            case channel.LogRecord():
+                return replace(report, text=self._mask_and_truncate(report.resource_id, report.text, MAX_LOG_LENGTH))
+            case channel.ReplicaReport():
+                hide = partial(self._mask_and_truncate, report.resource_id)
+                texts: dict[str, Any] = {name: hide(getattr(report.details, name)) for name in DETAIL_TEXTS}
+                details = replace(report.details, **texts)
+                return replace(report, problem=hide(report.problem), details=details)
+            case channel.CommandRefused():
+                return replace(report, detail=self._mask_and_truncate(report.resource_id, report.detail))
+            case channel.ControlAnswer() | channel.RequestToCluster():
+                return report  # a response does not name its resource (see `mask_response`); requests are data
+            case _ as unreachable:
+                assert_never(unreachable)
+
+    def mask_response(self, resource_id: str, response: channel.ControlAnswer) -> channel.ControlAnswer:
+        """Return a resource's response with secrets masked in its problem, and in its body if that is a string."""
+        hide = self.mask_of(resource_id).mask
+        body = hide(response.body) if isinstance(response.body, str) else response.body
+        return replace(response, body=body, problem=self._mask_and_truncate(resource_id, response.problem))
+
+    def _mask_state(self, state: channel.State) -> channel.State:
+        hide = partial(self._mask_and_truncate, state.resource_id)
+        check = state.check and replace(state.check, problem=hide(state.check.problem))
+        found = hide(state.found, MAX_LOG_LENGTH)
+        return replace(state, detail=hide(state.detail), locked=hide(state.locked), found=found, check=check)
+
+    def _mask_and_truncate(self, resource_id: str, text: str, limit: int = MAX_DETAIL_LENGTH) -> str:
+        return self.mask_of(resource_id).mask_and_truncate(text, limit)
+
+    def masked_stderr(self) -> io.TextIOWrapper:
+        """Return a stderr stream that masks all secrets, for tracebacks and `print` calls in a type."""
+        return io.TextIOWrapper(
+            io.BufferedWriter(_MaskingStderr(self)), encoding="utf-8", errors="backslashreplace", line_buffering=True
+        )
+
+
+class _MaskingStderr(io.RawIOBase):
+    def __init__(self, secrets: SecretRegistry) -> None:
+        self._secrets = secrets
+
+    @override
+    def writable(self) -> bool:
+        return True
+
+    @override
+    def fileno(self) -> int:
+        return 2
+
+    @override
+    def write(self, data: Buffer, /) -> int:
+        os.write(2, self._secrets.mask_all(bytes(data).decode(errors="replace")).encode())
+        return memoryview(data).nbytes

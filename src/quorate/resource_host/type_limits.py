@@ -1,0 +1,125 @@
+"""Limit the processes and memory of a resource type that has a dedicated resource host.
+
+A type should start programs with `context.processes`. Those run outside these limits, and stop with the resource. But
+its code can also spawn processes directly, for example with `subprocess`, and a bug can become a fork bomb. So
+everything that the host spawns directly is in a cgroup with a low `pids.max`. These processes are killed when the
+resource is offline, and before a new host starts. The host's process helpers leave this cgroup
+(`adapters.process.helper`).
+
+If the machine does not let the node create cgroups, only the memory is limited.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import resource
+import signal
+import time
+import uuid
+from pathlib import Path
+from typing import Final
+
+from quorate.adapters.process.requests import CGROUP_VARIABLE
+from quorate.adapters.program_cgroups import HOSTS, LimitsUnavailable, initial_controllers
+
+MAX_PROCESSES: Final = 200
+"""The maximum number of processes and threads of the host, including those that the type's code spawns."""
+MAX_MEMORY_BYTES: Final = 1 << 30
+"""The RLIMIT_DATA of each process. If the code needs more, it gets a MemoryError."""
+CGROUP_PREFIX: Final = "quorate-type-"
+"""The name prefix of these cgroups."""
+STALE_AFTER_S: Final = 60.0
+"""The age at which an empty cgroup counts as stale rather than new."""
+KILL_TIMEOUT_S: Final = 1.0
+"""The timeout for killed processes to exit."""
+
+
+class TypeLimits:
+    """Limits and cleans up the processes that one resource type's code spawns directly."""
+
+    def __init__(self, record: Path) -> None:
+        """Apply the limits to this process.
+
+        `record` is the file that names the cgroup for the next host of this name.
+        """
+        self._cgroup: Path | None = None
+        self._record = record
+        self._is_active = False
+        with contextlib.suppress(OSError):
+            previous = Path(record.read_text())
+            _kill_processes(previous)
+            previous.rmdir()
+        _, hard = resource.getrlimit(resource.RLIMIT_DATA)
+        resource.setrlimit(resource.RLIMIT_DATA, (MAX_MEMORY_BYTES, hard))
+        with contextlib.suppress(OSError, LimitsUnavailable):
+            parent = initial_controllers().parent("pids")
+            _remove_stale_cgroups(parent)
+            home = parent / HOSTS if (parent / HOSTS).exists() else parent
+            cgroup = parent / f"{CGROUP_PREFIX}{uuid.uuid4().hex}"
+            cgroup.mkdir()
+            record.write_text(str(cgroup))
+            (cgroup / "pids.max").write_text(str(MAX_PROCESSES))
+            os.environ[CGROUP_VARIABLE] = str(home / "cgroup.procs")
+            (cgroup / "cgroup.procs").write_text("0")
+            self._cgroup = cgroup
+
+    def set_active(self, *, active: bool) -> int:
+        """Record whether the resource is active. When it goes offline, kill the processes that its type has spawned.
+
+        Return the number of killed processes.
+        """
+        was_active, self._is_active = self._is_active, active
+        return _kill_processes(self._cgroup) if was_active and not active and self._cgroup is not None else 0
+
+    def close(self) -> None:
+        """Kill the processes and remove the cgroup, because this host is exiting."""
+        if self._cgroup is not None:
+            with contextlib.suppress(OSError):
+                _kill_processes(self._cgroup)
+                Path(os.environ[CGROUP_VARIABLE]).write_text("0")
+                self._cgroup.rmdir()
+                if self._record.read_text() == str(self._cgroup):  # after an upgrade, the file belongs to the next host
+                    self._record.unlink()
+
+
+def _remove_stale_cgroups(parent: Path) -> None:
+    """Remove the cgroups of hosts that were killed and never restarted. Cgroups with processes stay."""
+    for cgroup in parent.glob(f"{CGROUP_PREFIX}*"):
+        with contextlib.suppress(OSError):
+            if time.time() > cgroup.stat().st_mtime + STALE_AFTER_S:  # noqa: TID251 - as in the times of files
+                cgroup.rmdir()
+
+
+def _kill_processes(cgroup: Path) -> int:
+    """Kill all processes in a cgroup except this one, and return their number. Raises OSError."""
+    pids_max = (cgroup / "pids.max").read_text()
+    (cgroup / "pids.max").write_text("0")  # no process can fork meanwhile
+    killed: set[int] = set()
+    unreaped: set[int] = set()
+    deadline_s = time.monotonic() + KILL_TIMEOUT_S
+    try:
+        while time.monotonic() < deadline_s:
+            others = {int(pid) for pid in (cgroup / "cgroup.procs").read_text().split()} - {os.getpid()}
+            for pid in others:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, signal.SIGKILL)  # noqa: TID251 - of its own control group
+            killed |= others
+            unreaped = {pid for pid in unreaped | others if not _reap(pid)}
+            if not others and not unreaped:
+                break
+            time.sleep(0.001)
+    finally:
+        (cgroup / "pids.max").write_text(pids_max)
+    return len(killed)
+
+
+def _reap(pid: int) -> bool:
+    """Reap a child process. A zombie stays in the cgroup until it is reaped.
+
+    Return True if the process has exited, or is not our child.
+    """
+    try:
+        return os.waitpid(pid, os.WNOHANG)[0] == pid
+    except ChildProcessError:
+        return True

@@ -1,0 +1,156 @@
+"""Adopts a data directory that the administrator has named, and discards replicas from before the adoption."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Callable, Collection
+from pathlib import Path
+from typing import Final, TypeVar
+
+from quorate.files.mounts import mount_of
+from quorate.files.paths import fsync_directory, locate_file, read_head
+from quorate.model.base import CorruptData, Value, decode, encode, replace
+from quorate.model.resources.database_jobs import FoundData
+from quorate.resources.postgresql.binaries import NoBinaries, find_bindir
+from quorate.resources.postgresql.directories import DISK_TIMEOUT_S, INCOMPLETE_SUFFIX, Directories, data_version
+from quorate.resources.postgresql.manifest import Settings
+from quorate.resources.postgresql.server import STANDBY_MARKER, Server
+from quorate.resources.server_processes import ServerKey, find_server
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.runtime.shell_scripts import read_script, shell_command
+from quorate.sdk.replicated_type import Adoption
+from quorate.sdk.resource_type import ResourceFailed
+
+T = TypeVar("T")
+
+ORIGIN_FILE: Final = "quorate.adopted"
+"""The file that holds the `Origin` of the data. Base backups and pgBackRest backups include it."""
+WRITE_ORIGIN: Final = read_script(__file__, "write-origin", ORIGIN=ORIGIN_FILE, STANDBY_MARK=STANDBY_MARKER)
+
+
+class Origin(Value, frozen=True, kw_only=True):
+    """Records the adoption from which the data originate."""
+
+    number: int = 0
+    used_timeline: int = 0
+    """The highest timeline before the adoption. Backups up to it may belong to another history."""
+    given_up: tuple[str, ...] = ()
+
+
+class DataAdopter:
+    """Inspects and adopts the data directory and its siblings. All methods raise ResourceProblem."""
+
+    def __init__(self, directories: Directories, server: Server) -> None:
+        self._directories, self._server = directories, server
+        self._disk = DiskExecutor("the disk of PostgreSQL", DISK_TIMEOUT_S, is_shared=True)
+
+    async def run_io(self, work: Callable[[], T]) -> T:
+        """Run blocking disk I/O in a thread, and return its result."""
+        try:
+            return await self._disk.run(work)
+        except NoBinaries as problem:
+            raise ResourceFailed(str(problem)) from problem
+        except (OSError, DiskNotResponding) as problem:
+            raise ResourceFailed(f"the files of PostgreSQL cannot be read or written: {problem}") from problem
+
+    async def origin(self, directory: str) -> Origin:
+        """Return the origin of the data in a directory."""
+
+        def work() -> Origin:
+            try:
+                return decode(read_head(f"{directory}/{ORIGIN_FILE}", 4096), Origin, ORIGIN_FILE)
+            except (FileNotFoundError, CorruptData):
+                return Origin()
+
+        return await self.run_io(work)
+
+    async def inspect(self, settings: Settings, directory: str) -> FoundData:
+        """Describe the data in `directory` (default: the data directory).
+
+        Raise ResourceFailed if they cannot be adopted.
+        """
+        data, named = Path(settings.data_folder), Path(directory or settings.data_folder)
+
+        def work() -> FoundData:
+            if named != data and (named.parent != data.parent or not named.name.startswith(f"{data.name}.")):
+                raise ResourceFailed(f"{named} is not beside the data directory; give it a name such as {data}.new")
+            there = replace(settings, data_folder=str(named))
+            if not (version := data_version(there)) or not (named / "global/pg_control").exists():
+                raise ResourceFailed(f"{named} has no database")
+            if Path(f"{named}{INCOMPLETE_SUFFIX}").exists():
+                raise ResourceFailed(f"the copy in {named} is not complete")
+            if (named / "recovery.signal").exists() or (named / "backup_label").exists():
+                raise ResourceFailed(
+                    f"the backup in {named} has not replayed its WAL; start it once, and stop it again"
+                )
+            is_own = named == data and self._server.running
+            if not is_own and (found := find_server(ServerKey("postgresql", str(named), settings.user))):
+                raise ResourceFailed(f"{found.description} still runs in {named}; stop it with pg_ctl")
+            lock = named / "postmaster.pid"  # an unmanaged server has crashed, or runs where this node cannot see it
+            if lock.exists() and os.fsencode(self._directories.run) not in read_head(str(lock), 4096):
+                raise ResourceFailed(f"the database in {named} still runs, or has crashed; stop it with pg_ctl")
+            if named != data:
+                require_renamable(named, data)
+            find_bindir(there, version)
+            return FoundData(folder=str(named), version=version)
+
+        return await self.run_io(work)
+
+    async def adopt(self, settings: Settings, adoption: Adoption) -> int:
+        """Move the adopted data into the data directory. Return the highest timeline used so far.
+
+        The server must be stopped. The previous data are kept in a sibling directory. After a crash, a second call
+        finishes the job.
+        """
+        data = settings.data_folder
+        directory, current = adoption.folder or data, await self.origin(data)
+        if current.number == adoption.number and not await self.run_io(Path(directory).exists):
+            return current.used_timeline
+        await self.inspect(settings, directory)
+        used = max(adoption.generation, (await self.origin(directory)).used_timeline)
+        origin = Origin(number=adoption.number, used_timeline=used, given_up=adoption.given_up)
+        result = await self._server.run(*shell_command(WRITE_ORIGIN, directory, encode(origin).decode()))
+        await self._server.kill()
+        if result.exit_code != 0:
+            raise ResourceFailed(f"the user {settings.user} cannot write to {directory}: {result.text}")
+        if Path(directory) != Path(data):
+            await self.run_io(lambda: _swap(data, Path(directory).name, adoption.number))
+        return used
+
+    async def is_discarded(self, settings: Settings, given_up: Collection[str]) -> bool:
+        """Return True if the data directory holds one of these databases. Works without its PostgreSQL binaries."""
+        return bool(given_up) and await self.run_io(lambda: read_system_id(settings.data_folder)) in given_up
+
+    async def discard(self, settings: Settings) -> None:
+        """Mark the data as an incomplete copy without a version, which forces a new base backup."""
+        await self._directories.mark_incomplete(settings)
+        await self._server.run("/bin/rm", "-f", f"{settings.data_folder}/PG_VERSION")
+
+
+def read_system_id(directory: str) -> str | None:
+    """Return the system identifier of the database in a directory, or None if there is none. Raises OSError."""
+    control = Path(directory, "global/pg_control")
+    return str(int.from_bytes(read_head(str(control), 8), sys.byteorder)) if control.exists() else None
+
+
+def require_renamable(*directories: Path) -> None:
+    """Raise ResourceFailed for a mount point. Only the mount table reveals a bind mount within one file system."""
+    for directory in directories:
+        if not directory.is_symlink() and mount_of(directory).point == directory.resolve():
+            raise ResourceFailed(
+                f"{directory} is a mount point, which cannot be renamed; restore with --directory-only, stop the group, "
+                "put the files into the data directory yourself, and run `quorate replica adopt`"
+            )
+
+
+def _swap(data: str, new_name: str, number: int) -> None:
+    with locate_file(data, follow=False) as place:
+        names, kept = {one.name for one in Path(data).parent.iterdir()}, f"{place.name}.replaced-{number}"
+        while place.name in names and kept in names:
+            kept += "x"
+        steps = ((place.name, kept), (place.name + INCOMPLETE_SUFFIX, kept + INCOMPLETE_SUFFIX), (new_name, place.name))
+        for old, new in steps:
+            if old in names:
+                os.rename(old, new, src_dir_fd=place.directory, dst_dir_fd=place.directory)
+                fsync_directory(directory=place.directory)

@@ -1,0 +1,285 @@
+"""Manages the resource's data and configuration directories, and the marker file for an incomplete copy.
+
+The marker is next to the data directory, because the tools that copy data delete unknown files inside it. It contains
+the resource's id: after the resource is deleted, a backup may be restored into the directory. It also lists the WAL and
+tablespace directories, because a partial copy may lack the symlinks to them.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import pwd
+import shutil
+from collections.abc import Callable, Collection, Mapping
+from pathlib import Path
+from typing import Final, TypeVar
+
+from quorate.files.paths import fsync_directory, locate_file, read_head, write_file
+from quorate.model.base import LocalValue
+from quorate.resources.postgresql.binaries import NoBinaries, find_bindir
+from quorate.resources.postgresql.configuration import SOCKET_DIRECTORY
+from quorate.resources.postgresql.manifest import Settings
+from quorate.resources.postgresql.server import DEFAULT_SOCKET_DIRECTORY, STANDBY_MARKER
+from quorate.resources.postgresql.tls import custom_tls_files
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
+
+T = TypeVar("T")
+
+RUN_DIRECTORY: Final = Path("/run/quorate/postgresql")
+"""The root-owned parent of one directory per resource, which holds its configuration and socket directory."""
+INCOMPLETE_SUFFIX: Final = ".incomplete"
+"""The suffix that is appended to the data directory's name to form the marker's name."""
+DISK_TIMEOUT_S: Final = 30.0
+MIN_FREE_BYTES: Final = 1 << 20
+"""A disk with less free space than this counts as full."""
+
+
+class DataDirectory(LocalValue, kw_only=True):
+    """The state of the data directory."""
+
+    version: str = ""
+    """The PostgreSQL major version of the data. Empty if there are no data."""
+    is_complete: bool = True
+    """False if an initdb or a copy of the data has not finished."""
+    has_diverged: bool = False
+    """True if the data have changes that no primary of the cluster made, for example after a manual `pg_promote`."""
+
+    @property
+    def usable(self) -> bool:
+        """Return True if PostgreSQL can start with these data."""
+        return bool(self.version) and self.is_complete and not self.has_diverged
+
+
+class Directories:
+    """Reads and modifies the directories of one resource, in a dedicated thread."""
+
+    def __init__(self, resource_id: str, *, is_shared: bool = False) -> None:
+        self.run = RUN_DIRECTORY / resource_id
+        self.bindir = Path("/nowhere")
+        """The bindir for the data that `inspect` last found."""
+        self.version = ""
+        """The major version of these data. Empty if there are none."""
+        self._found_for: tuple[str, str] | None = None
+        self._id = resource_id
+        self._disk = DiskExecutor("the disk of PostgreSQL", DISK_TIMEOUT_S, is_shared=is_shared)
+
+    def for_tasks(self) -> Directories:
+        """Return a second instance with its own thread, so that background work never makes a health check fail."""
+        other = Directories(self._id, is_shared=True)
+        other.run = self.run
+        return other
+
+    async def inspect(self, settings: Settings) -> DataDirectory:
+        """Return the state of the data directory.
+
+        Raise CannotComeOnlineHere if no installed version can use the data.
+        """
+
+        def work() -> DataDirectory:
+            version, is_complete = data_version(settings), not _marker_path(settings).exists()
+            if (version, settings.program_folder) != self._found_for or not version:
+                self.bindir, self._found_for = find_bindir(settings, version), (version, settings.program_folder)
+            self.version = version
+            mark, signal = (Path(settings.data_folder, name).exists() for name in (STANDBY_MARKER, "standby.signal"))
+            return DataDirectory(
+                version=version, is_complete=is_complete, has_diverged=is_complete and mark and not signal
+            )
+
+        try:
+            return await self._run(work)
+        except NoBinaries as problem:
+            raise CannotComeOnlineHere(str(problem)) from problem
+
+    async def require_usable(self, settings: Settings) -> None:
+        """Raise CannotComeOnlineHere if PostgreSQL must not start with the data."""
+        found = await self.inspect(settings)
+        if found.has_diverged:
+            raise CannotComeOnlineHere(
+                f"the database in {settings.data_folder} was promoted by hand, or is an older copy that was started; "
+                "it gets a new base backup from the primary"
+            )
+        if not found.usable:
+            raise CannotComeOnlineHere(f"there is no complete copy of the database in {settings.data_folder}")
+
+    async def has_database(self, settings: Settings) -> bool:
+        """Return True if the data directory holds a database, other than an incomplete copy by this resource."""
+        return await self._run(lambda: bool(data_version(settings)) and not self._has_own_marker(settings))
+
+    def _has_own_marker(self, settings: Settings) -> bool:
+        return _marker_path(settings).exists() and _read_marker(settings)[0] in {self._id, ""}
+
+    async def binary_identity(self) -> tuple[int, int] | None:
+        """Return a value that changes when a package upgrade replaces the `postgres` binary."""
+
+        def work() -> tuple[int, int] | None:
+            with contextlib.suppress(OSError):
+                status = (self.bindir / "postgres").stat()
+                return status.st_ino, status.st_mtime_ns
+            return None
+
+        return await self._run(work)
+
+    async def wal_disk_bytes(self, settings: Settings) -> int:
+        """Return the size of the disk that holds, or will hold, the WAL."""
+
+        def work() -> int:
+            wanted = Path(settings.wal_folder or settings.data_folder)
+            places = (Path(settings.data_folder, "pg_wal"), wanted, *wanted.parents)
+            return shutil.disk_usage(next(place for place in places if place.exists())).total
+
+        return await self._run(work)
+
+    async def is_full(self, settings: Settings) -> bool:
+        """Return True if the data or WAL disk has no space left for the server's user."""
+
+        def work() -> bool:
+            try:
+                disks = [os.statvfs(f"{settings.data_folder}/{part}") for part in ("base", "pg_wal")]
+            except FileNotFoundError:
+                return False
+            return any(disk.f_blocks and disk.f_bavail * disk.f_frsize < MIN_FREE_BYTES for disk in disks)
+
+        return await self._run(work)
+
+    async def ca_file_ctime_ns(self, settings: Settings) -> int:
+        """Return the ctime of the administrator's `ssl_ca_file`, or 0 if there is no such file."""
+
+        def work() -> int:
+            with contextlib.suppress(OSError):
+                return Path(settings.data_folder, given).stat().st_ctime_ns
+            return 0
+
+        given = custom_tls_files(settings).get("ssl_ca_file", "")
+        return await self._run(work) if given else 0
+
+    async def check_replaceable(self, settings: Settings, tablespaces: Collection[str] = ()) -> tuple[str, ...]:
+        """Return the directories besides the data directory that a base backup must empty. Change nothing.
+
+        Raise CannotComeOnlineHere if a required directory contains files that do not belong to this database.
+        """
+
+        def work() -> tuple[str, ...]:
+            directory, has_marker = Path(settings.data_folder), self._has_own_marker(settings)
+            if not has_marker and _entries(directory):
+                if not data_version(settings):
+                    raise CannotComeOnlineHere(
+                        f"{directory} has files that are no database; set data_folder to an empty directory"
+                    )
+                if _marker_path(settings).exists():
+                    raise CannotComeOnlineHere(
+                        f"a previous resource did not finish its base backup in {directory}; if you have put a whole "
+                        f"database there since, rename the file {_marker_path(settings)}; otherwise rename the directory"
+                    )
+            own = {*(_read_marker(settings)[1:] if has_marker else ()), *_linked_directories(settings)}
+            for place in (*filter(None, [settings.wal_folder]), *tablespaces):
+                if _entries(Path(place)) and os.path.realpath(place) not in own:
+                    raise CannotComeOnlineHere(
+                        f"the database needs {place}, which has other files; rename this directory"
+                    )
+                own.add(os.path.realpath(place))
+            return tuple(sorted(own))
+
+        return await self._run(work)
+
+    async def mark_incomplete(self, settings: Settings, tablespaces: Collection[str] = ()) -> tuple[str, ...]:
+        """Write the marker for incomplete data, and create their directories. Return all directories of the copy.
+
+        Raise CannotComeOnlineHere if a directory contains unrelated files, because the copy would delete them.
+        """
+        others = await self.check_replaceable(settings, tablespaces)
+
+        def work() -> None:
+            with locate_file(str(_marker_path(settings)), create_parents=True) as location:
+                write_file(location.directory, location.name, os.fsencode("\0".join((self._id, *others))))
+            for directory in filter(None, (settings.data_folder, settings.wal_folder)):
+                _create_user_directory(settings.user, Path(directory), 0o700)
+
+        await self._run(work)
+        return settings.data_folder, *others
+
+    async def mark_complete(self, settings: Settings) -> None:
+        """Remove the marker for incomplete data."""
+
+        def work() -> None:
+            with locate_file(str(_marker_path(settings))) as location:
+                os.unlink(location.name, dir_fd=location.directory)
+                fsync_directory(directory=location.directory)
+
+        await self._run(work)
+
+    async def write(self, settings: Settings, files: Mapping[str, str]) -> None:
+        """Write configuration files that only the server's user can read."""
+
+        def work() -> None:
+            user = pwd.getpwnam(settings.user)
+            with locate_file(str(self.run / SOCKET_DIRECTORY), create_parents=True) as location:
+                with contextlib.suppress(FileExistsError):
+                    os.mkdir(location.name, 0o755, dir_fd=location.directory)
+                os.chown(location.name, user.pw_uid, user.pw_gid, dir_fd=location.directory, follow_symlinks=False)
+            with contextlib.suppress(OSError):  # most PostgreSQL packages create it, but not all
+                _create_user_directory(settings.user, Path(DEFAULT_SOCKET_DIRECTORY), 0o755)
+            for name, text in files.items():
+                with locate_file(str(self.run / name)) as location:
+                    write_file(location.directory, name, text.encode(), durable=False)  # every start rewrites them
+                    os.chown(name, user.pw_uid, user.pw_gid, dir_fd=location.directory, follow_symlinks=False)
+
+        await self._run(work)
+
+    async def remove(self) -> None:
+        """Remove the configuration files and the symlink to the socket. Keep the data."""
+
+        def work() -> None:
+            shutil.rmtree(self.run, ignore_errors=True)
+            for link in Path(DEFAULT_SOCKET_DIRECTORY).glob(".s.PGSQL.*"):
+                with contextlib.suppress(OSError):
+                    if link.readlink().is_relative_to(self.run):
+                        link.unlink()
+
+        await self._run(work)
+
+    async def _run(self, work: Callable[[], T]) -> T:
+        try:
+            return await self._disk.run(work)
+        except KeyError as problem:
+            raise CannotComeOnlineHere(f"this node has no such user: {problem}") from problem
+        except (OSError, DiskNotResponding) as problem:
+            raise ResourceFailed(f"the files of PostgreSQL cannot be read or written: {problem}") from problem
+
+
+def data_version(settings: Settings) -> str:
+    """Return the PostgreSQL major version of the data, or "" if there are none. Raise OSError."""
+    try:
+        return read_head(f"{settings.data_folder}/PG_VERSION", 10).decode(errors="replace").strip()
+    except (FileNotFoundError, NotADirectoryError):
+        return ""
+
+
+def _entries(directory: Path) -> list[Path]:
+    return list(directory.iterdir()) if directory.exists() else []
+
+
+def _linked_directories(settings: Settings) -> list[str]:
+    """Return the WAL and tablespace directories that the data use, unless another major version shares them."""
+    data, own = Path(settings.data_folder), f"PG_{data_version(settings)}_"
+    tablespaces = (one for one in _entries(data / "pg_tblspc") if all(p.name.startswith(own) for p in _entries(one)))
+    return [os.path.realpath(link) for link in (data / "pg_wal", *tablespaces) if link.is_symlink()]
+
+
+def _create_user_directory(user_name: str, directory: Path, mode: int) -> None:
+    if not directory.exists():
+        user = pwd.getpwnam(user_name)
+        with locate_file(str(directory), create_parents=True) as location:
+            os.mkdir(location.name, mode, dir_fd=location.directory)
+            os.chown(location.name, user.pw_uid, user.pw_gid, dir_fd=location.directory, follow_symlinks=False)
+            fsync_directory(directory=location.directory)
+
+
+def _read_marker(settings: Settings) -> list[str]:
+    """Return the resource id in the marker, followed by its directories."""
+    return os.fsdecode(read_head(str(_marker_path(settings)), 1 << 20)).split("\0")
+
+
+def _marker_path(settings: Settings) -> Path:
+    return Path(settings.data_folder + INCOMPLETE_SUFFIX)

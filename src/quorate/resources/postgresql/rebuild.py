@@ -1,0 +1,270 @@
+"""Rebuilds a replica from the primary: with pg_rewind if possible, otherwise with a base backup."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable, Iterator
+from typing import Final
+
+from quorate.model.amounts import format_size
+from quorate.resources.existing_data import foreign_database_error
+from quorate.resources.long_steps import wait_with_progress
+from quorate.resources.postgresql.configuration import MAIN_CONF, remote_conninfo, slot_name
+from quorate.resources.postgresql.directories import Directories
+from quorate.resources.postgresql.logins import Logins
+from quorate.resources.postgresql.manifest import Settings
+from quorate.resources.postgresql.positions import PRIMARY_QUERY, PrimaryState, parse_primary_state
+from quorate.resources.postgresql.server import STANDBY_MARKER, Server
+from quorate.resources.postgresql.session import QueryFailed, QueryRefused, Row, Session
+from quorate.resources.postgresql.slots import FAILOVER_SLOTS, create_slot
+from quorate.resources.postgresql.statements import AWAIT_PROMOTION, BASE_BACKUP_PROGRESS, IS_PRIMARY, TABLESPACES
+from quorate.runtime.clock import running_time_s
+from quorate.runtime.shell_scripts import read_script, shell_command
+from quorate.runtime.tasks import start_task
+from quorate.sdk.facilities import CallEnd
+from quorate.sdk.replicated_type import Replica
+from quorate.sdk.resource_type import Context, ResourceFailed, ResourceProblem
+
+COPY_TIMEOUT_MS: Final = 7 * 24 * 3600 * 1000
+QUERY_TIMEOUT_S: Final = 1.0
+"""The timeout for a query to the primary. It is short because the cluster may want to seal this replica."""
+MIN_BACKOFF_S: Final = 1.0
+MAX_BACKOFF_S: Final = 300.0
+"""The backoff after a failed rebuild doubles up to this value. Each attempt costs the primary a checkpoint."""
+PROGRESS_INTERVAL_S: Final = 2.0
+"""The polling interval for the progress of a base backup."""
+EMPTY_DIRECTORIES: Final = read_script(__file__, "empty")
+CREATE_TABLESPACES: Final = read_script(__file__, "make-tablespaces")
+REMOVE_FILES: Final = read_script(__file__, "remove-files")
+RECOVER: Final = read_script(__file__, "recover", MAIN=MAIN_CONF)
+
+
+class Rebuilder:
+    """Queries the primary on behalf of one replica, and rebuilds the replica from it."""
+
+    def __init__(self, context: Context, directories: Directories, server: Server, logins: Logins) -> None:
+        self.refusal = ""
+        """Why the primary rejected the last query. Empty if it responded, or if it is not running."""
+        self.query_error = ""
+        """Why the last query to the primary got no result, for any reason. Empty if it got one."""
+        self.progress = ""
+        """The current step and progress of a running rebuild."""
+        self._failed: tuple[Replica, ResourceProblem] | None = None
+        self._pause_s = self._next_s = 0.0
+        self._context = context
+        self._directories = directories
+        self._server = server
+        self._logins = logins
+
+    async def query_state(self, primary: Replica) -> PrimaryState | None:
+        """Query a primary's WAL state. Return None if it does not respond, or is not promoted soon."""
+        slot = [create_slot(slot_name(self._context.node))] * self._server.syncs_slots
+        try:
+            rows = await self._query(primary, AWAIT_PROMOTION, *slot, PRIMARY_QUERY, timeout_s=QUERY_TIMEOUT_S)
+        except QueryFailed as problem:
+            place = f"{primary.node} ({primary.address}, port {self._server.settings.port})"
+            self.query_error = f"it cannot reach the primary on {place}: {problem}"
+            is_refused = isinstance(problem, QueryRefused)
+            self.refusal = (
+                f"this replica cannot log in to the primary on {primary.node}: {problem}" if is_refused else ""
+            )
+            return None
+        self.refusal, self.query_error = "", "" if rows else f"the server on {primary.node} is no primary"
+        return parse_primary_state(rows)
+
+    async def responds_at(self, primary: Replica, wanted: Settings) -> bool:
+        """Return True if the primary responds on the port in `wanted`."""
+        try:
+            return bool(await self._query(primary, IS_PRIMARY, timeout_s=QUERY_TIMEOUT_S, settings=wanted))
+        except QueryFailed:
+            return False
+
+    async def failover_slots(self, primary: Replica) -> list[str]:
+        """Return the logical slots of the primary that should survive a failover. Raise QueryFailed."""
+        return [name for (name,) in await self._query(primary, FAILOVER_SLOTS, timeout_s=QUERY_TIMEOUT_S)]
+
+    async def create_tablespaces(self, primary: Replica) -> None:
+        """Create directories for the primary's new tablespaces, or the standby would exit. Raise ResourceFailed."""
+        with contextlib.suppress(QueryFailed):
+            directories = [
+                directory for (directory,) in await self._query(primary, TABLESPACES, timeout_s=QUERY_TIMEOUT_S)
+            ]
+            result = await self._server.run(
+                *shell_command(CREATE_TABLESPACES, self._server.settings.data_folder, *directories)
+            )
+            if result.exit_code != 0:
+                user = self._server.settings.user
+                raise ResourceFailed(f"a tablespace needs an empty directory that belongs to {user} ({result.text})")
+
+    async def _query(
+        self, primary: Replica, *statements: str, timeout_s: float, settings: Settings | None = None
+    ) -> list[Row]:
+        rows = list[Row]()
+        try:
+            async with asyncio.timeout(timeout_s):
+                with contextlib.closing(await self._connect(primary, settings or self._server.settings)) as session:
+                    for statement in statements:
+                        rows += await session.execute(statement)
+        except TimeoutError:
+            raise QueryFailed(f"no response within {timeout_s:g} s") from None
+        return rows
+
+    async def _connect(self, primary: Replica, settings: Settings) -> Session:
+        """Try each candidate login. If all are rejected, raise the error of the most likely one."""
+        refusals = list[QueryRefused]()
+        for login in self._logins.candidates:
+            source = remote_conninfo(primary, login, settings, str(self._directories.run), password=login.password)
+            try:
+                session = await Session.open(f"{source} replication=database")  # clients cannot exhaust such sessions
+            except QueryRefused as refusal:
+                refusals.append(refusal)
+            else:
+                self._logins.accepted = login
+                return session
+        raise refusals[0]
+
+    async def check(self, primary: Replica) -> list[str]:
+        """Raise ResourceProblem if a rebuild is impossible, at no cost to the primary. Return its tablespaces."""
+        found = await self._directories.inspect(self._server.settings)
+        if found.usable or found.has_diverged:
+            await self._require_same_database(primary)
+        if await self.query_state(primary) is None:  # the response says which application_name the standby must use
+            raise ResourceFailed(self.refusal or self.query_error)
+        try:
+            tablespaces = [
+                directory for (directory,) in await self._query(primary, TABLESPACES, timeout_s=QUERY_TIMEOUT_S)
+            ]
+        except QueryFailed as problem:
+            raise ResourceFailed(f"the primary does not respond: {problem}") from problem
+        await self._directories.check_replaceable(self._server.settings, tablespaces)
+        return tablespaces
+
+    @contextlib.contextmanager
+    def attempt(self, primary: Replica) -> Iterator[None]:
+        """Wrap one rebuild attempt. During the backoff after a failed attempt, re-raise its error."""
+        if self._failed is None or self._failed[0] != primary:
+            self._pause_s = MIN_BACKOFF_S
+        elif running_time_s() < self._next_s:
+            raise self._failed[1].with_traceback(None)
+        try:
+            yield
+        except ResourceProblem as problem:
+            self._failed, self._next_s = (primary, problem), running_time_s() + self._pause_s
+            self._pause_s = min(2 * self._pause_s, MAX_BACKOFF_S)
+            raise
+        else:
+            self._failed = None
+        finally:
+            self.progress = ""
+
+    async def replace(
+        self, primary: Replica, tablespaces: list[str], from_backup: Callable[[], Awaitable[bool]]
+    ) -> None:
+        """Replace the data with the primary's. Call this after `check`, with the server stopped. Raise ResourceFailed.
+
+        The data are still marked incomplete afterwards. `from_backup` returns True if it has filled the empty
+        directories.
+        """
+        found = await self._directories.inspect(self._server.settings)
+        if found.usable:
+            try:
+                # pg_rewind sees a new timeline only after the primary's first checkpoint.
+                await self._query(primary, "CHECKPOINT", timeout_s=COPY_TIMEOUT_MS / 1000)
+            except QueryFailed as problem:
+                raise ResourceFailed(f"the primary does not respond: {problem}") from problem
+        assert self._logins.accepted is not None
+        source = remote_conninfo(primary, self._logins.accepted, self._server.settings, str(self._directories.run))
+        directories = await self._directories.mark_incomplete(self._server.settings, tablespaces)
+        reason = await self._rewind(source) if found.usable else "there was no usable replica"
+        if reason and self._server.settings.copy_from_backup:
+            await self._empty("restoring a backup", directories)
+            reason = "" if await from_backup() else reason
+        if reason:
+            self._context.log(f"getting a base backup from {primary.node}: {reason}")
+            await self._base_backup(primary, source, directories)
+
+    async def _require_same_database(self, primary: Replica) -> None:
+        wanted, own = await self.query_state(primary), await self._server.control_data()
+        if wanted is None:
+            raise ResourceFailed(self.refusal or f"{primary.node} does not say which database it has")
+        if own.system_id != wanted.system_id:
+            raise foreign_database_error(self._server.settings.data_folder)
+
+    async def _rewind(self, source: str) -> str:
+        """Run pg_rewind. Return why it could not be used, or "" on success."""
+        settings, file = self._server.settings, str(self._directories.run / MAIN_CONF)
+        await self._unlock("standby.signal")  # after a crash, pg_rewind starts a server
+        if not (await self._server.control_data()).has_checkpoint:
+            await self._recover()  # otherwise pg_rewind would compare an earlier timeline
+        arguments = ("--target-pgdata", settings.data_folder, "--source-server", source, "--config-file", file)
+        result = await self._run("copying the differences", "pg_rewind", *arguments)
+        if result.exit_code != 0:
+            return f"the differences cannot be copied ({result.text})"
+        # pg_rewind compares only timelines. If it finds nothing to do, the WAL records that recovery has just written
+        # here remain, although the primary has different ones at those LSNs. It writes `backup_label` only if it has
+        # actually rewound.
+        copied = await self._server.run("/usr/bin/test", "-e", f"{settings.data_folder}/backup_label")
+        return "" if copied.exit_code == 0 else "pg_rewind found no differences, which does not prove equal data"
+
+    async def leave_standby_mode(self) -> None:
+        """Turn a stopped standby's data into a primary's. Raise ResourceFailed."""
+        await self._unlock(STANDBY_MARKER, "standby.signal")
+        result = await self._recover()
+        self.progress = ""
+        if result.exit_code != 0:
+            raise ResourceFailed(f"the database of a previous replica cannot be used: {result.text}")
+
+    async def _unlock(self, *files: str) -> None:
+        """Remove a stale lock file and these files from the data directory.
+
+        Raise ResourceProblem if a server uses it.
+        """
+        await self._server.remove_stale_lock()
+        result = await self._server.run(*shell_command(REMOVE_FILES, self._server.settings.data_folder, *files))
+        if result.exit_code != 0:
+            raise ResourceFailed(result.text)
+
+    async def _empty(self, detail: str, directories: tuple[str, ...]) -> None:
+        await self._server.require_unused(self._server.settings)  # a running server may be why pg_rewind failed
+        await self._run(detail, *shell_command(EMPTY_DIRECTORIES, *directories))
+
+    async def _recover(self) -> CallEnd:
+        directories = (self._server.settings.data_folder, str(self._directories.run))
+        return await self._run("replaying the WAL", *shell_command(RECOVER, *directories, self._server.binary))
+
+    async def _base_backup(self, primary: Replica, source: str, directories: tuple[str, ...]) -> None:
+        detail, settings = f"copying all data of {primary.node}", self._server.settings
+        await self._empty(detail, directories)
+        log = ("--waldir", settings.wal_folder) if settings.wal_folder else ()
+        arguments = (
+            "--pgdata",
+            settings.data_folder,
+            *log,
+            "--checkpoint",
+            "fast",
+            "--no-password",
+            "--dbname",
+            source,
+        )
+        watch = start_task(self._poll_progress(primary, detail), "progress of a copy")
+        try:
+            result = await self._run(detail, "pg_basebackup", *arguments)
+        finally:
+            watch.cancel()
+        if result.exit_code != 0:
+            raise ResourceFailed(f"the data of {primary.node} cannot be copied: {result.text}")
+
+    async def _poll_progress(self, primary: Replica, detail: str) -> None:
+        while True:
+            await asyncio.sleep(PROGRESS_INTERVAL_S)
+            with contextlib.suppress(QueryFailed):
+                for sent, total in await self._query(primary, BASE_BACKUP_PROGRESS, timeout_s=QUERY_TIMEOUT_S):
+                    self.progress = f"{detail}: {100 * int(sent) // int(total)} % of {format_size(int(total))}"
+
+    async def _run(self, detail: str, program: str, *arguments: str) -> CallEnd:
+        self.progress = detail
+        # The programs cannot use the passfile, because that of a sealed replica is empty.
+        environment = {"PGPASSWORD": self._logins.accepted.password if self._logins.accepted else ""}
+        step = self._server.run(program, *arguments, environment=environment, limit_ms=COPY_TIMEOUT_MS)
+        return await wait_with_progress(self._context, detail, step)

@@ -1,0 +1,166 @@
+"""Applies changed properties to a running server, and reports which changes are pending a restart.
+
+Each change is validated first, so a value that is invalid on this node never reaches the server, even in a failover.
+"""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+from quorate.files.paths import locate_file, write_file
+from quorate.model.base import CorruptData, Value, decode, encode, replace
+from quorate.resources.postgresql.directories import Directories
+from quorate.resources.postgresql.live_config import LiveConfig
+from quorate.resources.postgresql.manifest import Settings
+from quorate.resources.postgresql.server import Server
+from quorate.resources.postgresql.statements import PENDING_RESTART
+from quorate.resources.postgresql.tls import RESTART_SETTINGS
+from quorate.resources.postgresql.validation import dry_run_command, parse_dry_run, static_errors
+from quorate.runtime.clock import running_time_s
+from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
+
+RESTART_PROPERTIES: Final = ("data_folder", "program_folder", "user", "port", "logical_replication")
+"""The properties that need a restart, although PostgreSQL does not flag them as `pending_restart`."""
+NEW_BINARIES: Final = "the newly installed PostgreSQL"
+RETRY_S: Final = 10.0
+"""The delay before rejected values are tried again. A missing file may have been added."""
+POLL_INTERVAL_S: Final = 5.0
+"""The polling interval for changes made outside the cluster: ALTER SYSTEM and package upgrades."""
+STATE_TIMEOUT_S: Final = 2.0
+
+
+_ForStart = tuple[list[str], list[str]]
+
+
+class _SavedState(Value, frozen=True, kw_only=True):
+    """The state of `Reconfigurer` that must survive a reboot."""
+
+    started: _ForStart | None = None
+    working: Settings | None = None
+    refused: Settings | None = None
+    problem: str = ""
+
+
+def _for_start(settings: Settings) -> _ForStart:
+    """Return the properties that can pass validation and still make a start fail, such as `huge_pages=on`."""
+    return settings.settings, settings.preload
+
+
+def split_reloadable(running: Settings, wanted: Settings) -> tuple[Settings, tuple[str, ...]]:
+    """Return the properties that can be applied by a reload, and the names of the changes that need a restart."""
+    old, new = ({k: v for k, v in one.parameters.items() if k.lower() in RESTART_SETTINGS} for one in (running, wanted))
+    entries = wanted.settings
+    if old != new:
+        entries = [
+            f"{name}={value}" for name, value in (wanted.parameters | old).items() if name not in new.keys() - old
+        ]
+    possible = replace(wanted, settings=entries, **{name: getattr(running, name) for name in RESTART_PROPERTIES})
+    names = [name for name in RESTART_PROPERTIES if getattr(running, name) != getattr(wanted, name)]
+    return possible, (*names, *(name for name in old.keys() | new if old.get(name) != new.get(name)))
+
+
+class Reconfigurer:
+    """Applies changed properties to one server. `file` returns the file for the last known good settings."""
+
+    def __init__(
+        self, directories: Directories, server: Server, setting: LiveConfig, file: Callable[[], Path | None]
+    ) -> None:
+        self.problem = ""
+        """Why the server does not use the current properties, or "" if they are valid."""
+        self.pending: tuple[str, ...] = ()
+        """The names of the changes that are pending a restart."""
+        self.start_fault = ""
+        """Why the server fell back to its previous settings at start. Empty if it did not, or if they changed again."""
+        self._starting: _ForStart | None = None
+        self._started: _ForStart | None = None
+        """The settings of the last start, and of the last successful start."""
+        self._directories, self._server, self._setting = directories, server, setting
+        self._working: Settings | None = None
+        """The properties that the server last accepted."""
+        self._tried: Settings | None = None
+        self._due_s = 0.0
+        self._program: object = None
+        self._file, self._saved = file, _SavedState()
+        self._disk = DiskExecutor("the disk of the node", STATE_TIMEOUT_S)
+
+    async def before_start(self, wanted: Settings) -> Settings:
+        """Return the properties to start with: the desired ones, or the last known good ones if those were rejected.
+
+        If the last start failed with new settings, fall back to those of the last successful start.
+        """
+        if self._working is None:
+            await self._load_state()
+        if self._working is None or not self.problem or wanted != self._tried:
+            self._working, self.problem = wanted, ""
+        self.pending, self._tried, self._due_s, self.start_fault = (), wanted, running_time_s() + POLL_INTERVAL_S, ""
+        last, new = self._starting, _for_start(self._working)
+        if self._server.start_result == "answered":
+            self._started = last
+        elif self._server.start_result == "ended" and self._started is not None and last == new != self._started:
+            self._working, self._due_s = replace(self._working, settings=self._started[0], preload=self._started[1]), 0
+            reason = await self._server.startup_error()
+            self.start_fault = (
+                f"it runs with its previous settings, because it does not start with the new ones: {reason}"
+            )
+        self._starting, self._server.start_result = _for_start(self._working), ""
+        await self.record_binaries(self._working)
+        return self._working
+
+    async def record_binaries(self, settings: Settings) -> None:
+        """Record which binaries the server will start with."""
+        await self._directories.inspect(settings)
+        self._program = await self._directories.binary_identity()
+
+    async def step(self, wanted: Settings) -> None:
+        """Apply any changes to the running server. Raise QueryFailed or ResourceFailed."""
+        if self._server.start_result == "answered":
+            self._started = self._starting
+        await self._save_state()
+        if wanted == self._tried and running_time_s() < self._due_s:
+            return
+        if self._tried is not None and _for_start(wanted) != _for_start(self._tried):
+            self.start_fault = ""
+        if wanted != self._working:
+            await self._load(wanted)
+        else:
+            self.problem = ""
+        self._tried, self._due_s = wanted, running_time_s() + (RETRY_S if self.problem else POLL_INTERVAL_S)
+        names = {name for (name,) in await self._server.query(PENDING_RESTART)}
+        names.update(split_reloadable(self._server.settings, self._working or wanted)[1])
+        is_replaced = await self._directories.binary_identity() != self._program
+        self.pending = (*sorted(names), *(NEW_BINARIES,) * is_replaced)
+
+    async def _load_state(self) -> None:
+        if (file := self._file()) is not None:
+            with contextlib.suppress(OSError, CorruptData, DiskNotResponding):
+                state = self._saved = decode(await self._disk.run(file.read_bytes), _SavedState)
+                self._started, self._working, self._tried = state.started, state.working, state.refused
+                self.problem = state.problem
+
+    async def _save_state(self) -> None:
+        """Persist the state if it has changed. A failure must not stop the server."""
+        state, file = _SavedState(started=self._started), self._file()
+        if self.problem:
+            state = replace(state, working=self._working, refused=self._tried, problem=self.problem)
+
+        def write() -> None:
+            with locate_file(str(file), create_parents=True) as place:
+                write_file(place.directory, place.name, encode(state))
+
+        if file is not None and state != self._saved:
+            self._saved = state
+            with contextlib.suppress(OSError, DiskNotResponding):
+                await self._disk.run(write)
+
+    async def _load(self, wanted: Settings) -> None:
+        tried = replace(wanted, data_folder=self._server.settings.data_folder)
+        argv, environment = dry_run_command(tried, Path(self._server.binary))
+        fault = static_errors(tried) or parse_dry_run((await self._server.run(*argv, environment=environment)).output)
+        self.problem = fault and f"it keeps its previous settings, because PostgreSQL refuses the new ones: {fault}"
+        if not fault:
+            self._server.settings, _ = split_reloadable(self._server.settings, wanted)
+            await self._setting.load_properties()
+            self._working = wanted

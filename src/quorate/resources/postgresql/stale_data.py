@@ -1,0 +1,40 @@
+"""Prevents the promotion of stale data, which are behind the position that their replica has reported.
+
+That happens if the data were replaced by an older copy. The standbys could not follow such a primary, so it would
+continue alone, and they would overwrite their newer data with its data.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from quorate.resources.postgresql.server import STANDBY_MARKER, Server
+from quorate.resources.postgresql.wal_end import WalInspector
+from quorate.runtime.shell_scripts import read_script, shell_command
+from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
+
+MARK: Final = read_script(__file__, "mark-standby", STANDBY_MARK=STANDBY_MARKER)
+
+
+def stale_data_error(server: Server) -> CannotComeOnlineHere:
+    """Return the error for data that are behind their reported position."""
+    return CannotComeOnlineHere(
+        f"the data in {server.settings.data_folder} are older than those that this node had before"
+    )
+
+
+async def check_recovered(server: Server, wal: WalInspector, reached: tuple[int, ...], *, standby: bool) -> None:
+    """Check a server that has just started after a crash, or as a standby, and has not admitted clients yet.
+
+    Raise CannotComeOnlineHere if its WAL ends before `reached`, and ResourceFailed if it does not respond.
+    """
+    state = None if standby else await wal.state()
+    while standby and state is None and server.running and not wal.refusal:
+        state = await wal.end_of_standby(follows=False)
+    if state is None:
+        raise ResourceFailed(wal.refusal or "PostgreSQL has exited while it replayed its WAL")
+    if state.position.order < reached:
+        await server.kill()
+        if not standby:  # crash recovery has written records that diverge from the real WAL
+            await server.run(*shell_command(MARK, server.settings.data_folder))
+        raise stale_data_error(server)

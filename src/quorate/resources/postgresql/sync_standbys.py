@@ -1,0 +1,149 @@
+"""Manages a primary's synchronous standbys (its members), and reports which standbys are in sync."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Mapping
+from typing import Final
+
+from quorate.model.base import replace
+from quorate.resources.long_steps import report_waiting
+from quorate.resources.postgresql import statements
+from quorate.resources.postgresql.configuration import (
+    NO_STANDBY,
+    STANDBY_NAME_PREFIX,
+    ReplicationConfig,
+    slot_name,
+    standby_name,
+    sync_standby_names,
+)
+from quorate.resources.postgresql.lag import LagTracker
+from quorate.resources.postgresql.live_config import LiveConfig
+from quorate.resources.postgresql.server import Server
+from quorate.runtime.clock import running_time_s
+from quorate.sdk.replicated_type import MembersDoNotFollow
+from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Context
+
+MEMBERS_TIMEOUT_S: Final = 60.0
+"""The timeout for the synchronous standbys to receive a new primary's first change."""
+CONNECT_TIMEOUT_S: Final = 5.0
+"""How long a new primary waits while too few synchronous standbys are connected."""
+DROP_LAG_BYTES: Final = 128 << 20
+REJOIN_LAG_BYTES: Final = 16 << 20
+"""A member is dropped when its replay lags the best replica by `DROP_LAG_BYTES`, and readmitted within
+`REJOIN_LAG_BYTES`."""
+
+
+def caught_up_standbys(applied: Mapping[str, int], members: Collection[str], num_sync: int) -> set[str]:
+    """Return the standbys that are not far behind the best members. `applied` holds the replay LSN of each.
+
+    A failover waits until every member has replayed all its WAL. The best members always stay, so that each commit
+    still has its `num_sync`. Non-members are not used as the baseline, because the cluster may never rely on them.
+    """
+    best = min(sorted((end for node, end in applied.items() if node in members), reverse=True)[:num_sync], default=0)
+    return {
+        node for node, end in applied.items() if best - end <= (DROP_LAG_BYTES if node in members else REJOIN_LAG_BYTES)
+    }
+
+
+class SyncStandbys:
+    """The synchronous standbys of a primary. All methods raise QueryFailed or ResourceFailed."""
+
+    def __init__(self, context: Context, server: Server, setting: LiveConfig) -> None:
+        self.problem = ""
+        """A warning about a session that has impersonated a standby since this primary started, or ""."""
+        self.lags = LagTracker()
+        self._context, self._server, self._setting = context, server, setting
+        self._names: tuple[str, ...] = ()
+        self._num_sync = 0
+        self._unprotected_until = 0
+        """Commits up to this LSN may have been acknowledged without waiting for the synchronous standbys."""
+
+    async def admit_clients(self, names: tuple[str, ...], num_sync: int, end: int) -> None:
+        """Admit clients to a new primary once `num_sync` of these nodes have the WAL up to `end`.
+
+        With fewer nodes than that, admit them immediately, but their commits wait.
+        """
+        self._names, self._num_sync, self._unprotected_until = names, num_sync, 0
+        self.problem, self.lags = "", LagTracker()
+        if num_sync <= len(names):
+            await self._wait_for(end)
+        await self._setting.load(replace(self._wanted(), admits_clients=True))
+        if wrong := await self._server.query(statements.HBA_ERRORS):
+            raise CannotComeOnlineAnywhere(f"access has a wrong line: {wrong[0][0]}")
+
+    def _wanted(self) -> ReplicationConfig:
+        slots = tuple(map(slot_name, self._names)) if self._server.syncs_slots else ()
+        wanted = sync_standby_names(self._standbys(self._names), self._num_sync)
+        wanted = wanted if self._num_sync <= len(self._names) else NO_STANDBY
+        return replace(self._setting.current, sync_standby_names=wanted, standby_slots=slots)
+
+    def _standbys(self, nodes: tuple[str, ...]) -> tuple[str, ...]:
+        """Return the application names of these nodes."""
+        return tuple(map(standby_name, nodes))
+
+    async def _wait_for(self, end: int) -> None:
+        names, num_sync = self._standbys(self._names), self._num_sync
+        nodes, now = ", ".join(self._names), asyncio.get_running_loop().time
+        began_s = connected_s = now()
+        while num_sync:
+            report_waiting(self._context, f"waiting until {num_sync} of the nodes {nodes} follow")
+            ((count,),) = await self._server.query(*statements.wait_for_standbys(names, num_sync, end))
+            if int(count) >= num_sync:
+                return
+            if len(await self._server.query(statements.connected_standbys(names))) >= num_sync:
+                connected_s = now()
+            if now() > min(began_s + MEMBERS_TIMEOUT_S, connected_s + CONNECT_TIMEOUT_S):
+                raise MembersDoNotFollow(
+                    f"too few replicas follow the new primary (it waited for {nodes}); it starts again without them"
+                )
+
+    async def configure(self, names: tuple[str, ...], num_sync: int) -> None:
+        """Change the synchronous standbys. Commits block briefly, until the previous setting is surely out of use."""
+        self._names, self._num_sync = names, num_sync
+        if self._setting.is_active(self._wanted()):
+            return
+        if num_sync:
+            end = await self._setting.block_commits()
+            if self._setting.was_overridden:
+                self._unprotected_until = max(self._unprotected_until, end)
+        await self._setting.load(self._wanted())
+        self._setting.was_overridden = False
+        if 0 < num_sync <= len(names):
+            await self._server.query(*statements.release_commits(self._standbys(names)))
+
+    async def followers(self) -> Mapping[str, int]:
+        """Return the flush LSN of each standby that the primary can rely on. First undo any ALTER SYSTEM.
+
+        A standby is omitted while it lacks commits that did not wait for it. If none is left, the cluster records that
+        only the primary is in sync.
+        """
+        await self._terminate_impostors()
+        await self._setting.check()
+        await self.configure(self._names, self._num_sync)
+        positions = await self._server.query(statements.REPLAY_LSNS)
+        applied = {name.removeprefix(STANDBY_NAME_PREFIX): int(lsn) for _, name, lsn in positions if name}
+        self.lags.record(int(positions[0][0]), applied, running_time_s())
+        rows = [
+            (node, flush_lsn, end)
+            for name, flush_lsn, end in await self._server.query(statements.FOLLOWERS)
+            if name in self._standbys((node := name.removeprefix(STANDBY_NAME_PREFIX),))
+        ]
+        has = {node: int(on_disk) for node, on_disk, _ in rows if int(on_disk) >= self._unprotected_until}
+        applied = {node: int(end) for node, _, end in rows if node in has}
+        return {node: has[node] for node in caught_up_standbys(applied, self._names, self._num_sync)}
+
+    async def _terminate_impostors(self) -> None:
+        """Terminate sessions that impersonate a member, and rely on no standby that lacks the LSN they confirmed.
+
+        Until it restarts, PostgreSQL does not make a commit wait if it is below the highest confirmed LSN. That holds
+        even if the LSN is far beyond the end of the WAL, and after the session has ended.
+        """
+        for user, address, confirmed, _ in await self._server.query(statements.TERMINATE_IMPOSTORS):
+            ((end,),) = await self._server.query(statements.FLUSH_LSN)
+            self._unprotected_until = max(self._unprotected_until, int(confirmed), int(end))
+            self.problem = (
+                f"the user {user} at {address} has posed as a replica, so commits may not wait for the real ones; "
+                "take the right REPLICATION from this user, then take the resource offline and online"
+            )
+            self._context.log(f"ending a session: {self.problem}", level="warning")

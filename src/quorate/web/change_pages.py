@@ -1,0 +1,280 @@
+"""The pages that change something. Each first shows a dialog with a preview of the effects."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import shlex
+from typing import Final
+from urllib.parse import quote
+
+from starlette.requests import Request
+from starlette.responses import RedirectResponse, Response
+
+from quorate.model.history import PastChangeView
+from quorate.model.problems import Problem, error
+from quorate.schema.alerts import AlertReceiverView
+from quorate.schema.fencing import FenceDeviceView
+from quorate.schema.incidents import IncidentView
+from quorate.schema.objects import ResourceView
+from quorate.schema.properties import PropertyList, PropertyView
+from quorate.schema.resource_types import TypeList, TypeView
+from quorate.schema.users import UserList
+from quorate.web.daemon_client import DaemonClient, RequestFailed
+from quorate.web.dialogs import Dialogs
+from quorate.web.pages.access import device_dialog, password_dialog
+from quorate.web.pages.alerts import change_receiver_dialog, new_receiver_dialog
+from quorate.web.pages.dialog import (
+    Dialog,
+    action_dialog,
+    bulk_action_dialog,
+    cluster_dialog,
+    revert_dialog,
+    settings_dialog,
+)
+from quorate.web.pages.drills import drill_dialog
+from quorate.web.pages.incidents import incident_page
+from quorate.web.pages.resource_dialogs import change_resource_dialog, new_resource_dialog
+from quorate.web.renderer import Renderer
+from quorate.web.wizards import Wizards
+
+ALL_SETTINGS: Final = "several"
+"""Stands in for the setting's name in the path of the dialog that edits all settings."""
+
+
+class ChangePages:
+    """Handlers of the pages that change something."""
+
+    def __init__(self, daemon: DaemonClient, renderer: Renderer, dialogs: Dialogs, wizards: Wizards) -> None:
+        self._daemon, self._renderer, self._dialogs, self._wizards = daemon, renderer, dialogs, wizards
+
+    async def change_setting(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Preview or apply new values for one setting or for all settings."""
+        summary, (kind, name, found) = await asyncio.gather(
+            self._renderer.summary(session), self.properties(request, session)
+        )
+        requested = request.path_params["property"]
+        known = [
+            one
+            for one in found
+            if one.name in requested.split(",") or (requested == ALL_SETTINGS and not one.read_only)
+        ]
+        if not known:
+            return self.not_found(request)
+        dialog = settings_dialog(request.url.path, kind, name, known, form)
+        return await self._dialogs.answer(session, summary, dialog, form)
+
+    async def revert(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Preview or apply the revert of a past change."""
+        path = f"/v1/history/{quote(request.path_params['id'])}"
+        summary, past = await asyncio.gather(
+            self._renderer.summary(session), self._daemon.read(session, path, PastChangeView)
+        )
+        return await self._dialogs.answer(session, summary, revert_dialog(request.url.path, past, form), form)
+
+    async def run_bulk_action(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Preview or run an action on several groups."""
+        summary = await self._renderer.summary(session)
+        selected = request.query_params.getlist("group")  # the group list sends one parameter per group
+        form = {**form, "group": ",".join(selected) or form.get("group", "")}
+        dialog = bulk_action_dialog(request.url.path, request.path_params["verb"], summary, form)
+        if dialog is None:
+            return RedirectResponse("/groups", 303)  # no group is selected
+        return await self._dialogs.answer(session, summary, dialog, form)
+
+    async def add_resource(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Preview or create a new resource in a group."""
+        summary, types = await asyncio.gather(
+            self._renderer.summary(session), self._daemon.read(session, "/v1/resource-types", TypeList)
+        )
+        chosen = await self._type(session, form.get("type", "").strip())
+        dialog = new_resource_dialog(request.url.path, request.path_params["group"], types.types, chosen, form)
+        return await self._dialogs.answer(session, summary, dialog, form)
+
+    async def change_resource(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Preview or apply new settings of a resource."""
+        name = request.path_params["name"]
+        summary, resource, common = await asyncio.gather(
+            self._renderer.summary(session),
+            self._daemon.read(session, f"/v1/resources/{quote(name, safe='')}", ResourceView),
+            self.settings_of(session, "resource", name),
+        )
+        chosen = await self._type(session, resource.type)
+        dialog = change_resource_dialog(request.url.path, resource, chosen, common, form)
+        return await self._dialogs.answer(session, summary, dialog, form)
+
+    async def _type(self, session: str, name: str) -> TypeView | None:
+        """Return a resource type, or None if this node does not have it. The dialog then reports the error."""
+        if not name:
+            return None
+        with contextlib.suppress(RequestFailed):
+            return await self._daemon.read(session, f"/v1/resource-types/{quote(name, safe='')}", TypeView)
+        return None
+
+    async def end_session(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Preview or end a user's session."""
+        return await self._removal_dialog(
+            request, session, form, "End session {}", "DELETE", ("sessions",), ("user", "revoke", "--session"), "/users"
+        )
+
+    async def revoke_token(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Preview or revoke a join token."""
+        return await self._removal_dialog(
+            request, session, form, "Revoke token {}", "POST", ("tokens", "revoke"), ("token", "revoke")
+        )
+
+    async def start_drill(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Preview or start a drill."""
+        summary = await self._renderer.summary(session)
+        dialog = drill_dialog(request.url.path, request.path_params["kind"], summary, form)
+        if dialog is None:
+            return self.not_found(request)
+        return await self._dialogs.answer(session, summary, dialog, form)
+
+    async def stop_drill(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Preview or stop a drill."""
+        return await self._removal_dialog(
+            request, session, form, "Stop drill {}", "POST", ("drills", "stop"), ("drill", "stop"), "/drills"
+        )
+
+    async def add_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show the dialog for a new alert receiver, or create it."""
+        dialog = new_receiver_dialog(request.url.path, form)
+        return await self._dialogs.answer(session, await self._renderer.summary(session), dialog, form)
+
+    async def change_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show the dialog for changing an alert receiver, or apply the change."""
+        path = f"/v1/alert-receivers/{quote(request.path_params['id'], safe='')}"
+        summary, receiver = await asyncio.gather(
+            self._renderer.summary(session), self._daemon.read(session, path, AlertReceiverView)
+        )
+        return await self._dialogs.answer(
+            session, summary, change_receiver_dialog(request.url.path, path, receiver, form), form
+        )
+
+    async def delete_receiver(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Preview or delete an alert receiver."""
+        argv, path = ("alert", "delete"), ("alert-receivers",)
+        return await self._removal_dialog(request, session, form, "Delete receiver {}", "DELETE", path, argv, "/alerts")
+
+    async def set_password(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show the dialog for adding or changing a user, or apply it."""
+        name, role = request.path_params.get("id", ""), "viewer"
+        if name:
+            users = (await self._daemon.read(session, "/v1/users", UserList)).users
+            role = next((one.role for one in users if one.name == name and one.access == "password"), role)
+        dialog = password_dialog(request.url.path, name, role, form)
+        return await self._dialogs.answer(session, await self._renderer.summary(session), dialog, form)
+
+    async def revoke_user(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Preview or revoke a user's access."""
+        path, argv = ("users", "revoke"), ("user", "revoke")
+        return await self._removal_dialog(
+            request, session, form, "Revoke the access of {}", "POST", path, argv, "/users"
+        )
+
+    async def set_device(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show the dialog for adding or changing a fence device, or apply it."""
+        summary, name = await self._renderer.summary(session), quote(request.path_params.get("id", ""), safe="")
+        current = await self._daemon.read(session, f"/v1/fence/{name}", FenceDeviceView) if name else None
+        dialog = device_dialog(request.url.path, (node.name for node in summary.status.nodes), current, form)
+        return await self._dialogs.answer(session, summary, dialog, form)
+
+    async def delete_device(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Preview or delete a fence device."""
+        argv = ("fence", "delete")
+        return await self._removal_dialog(
+            request, session, form, "Delete fence device {}", "DELETE", ("fence",), argv, "/fencing"
+        )
+
+    async def run_cluster_action(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Preview or run an action on the whole cluster."""
+        dialog = cluster_dialog(request.url.path, request.path_params["verb"])
+        if dialog is None:
+            return self.not_found(request)
+        return await self._dialogs.answer(session, await self._renderer.summary(session), dialog, form)
+
+    async def _removal_dialog(
+        self,
+        request: Request,
+        session: str,
+        form: dict[str, str],
+        title: str,
+        method: str,
+        path: tuple[str, ...],
+        command: tuple[str, ...],
+        back: str = "/settings",
+    ) -> Response:
+        name = request.path_params["id"]
+        dialog = Dialog(
+            title=title,
+            name=name,
+            method=method,
+            path="/".join(("/v1", path[0], quote(name), *path[1:])),
+            here=request.url.path,
+            back=back,
+            command=shlex.join(("quorate", *command, name)),
+            section="settings",
+            role="administrator",
+        )
+        return await self._dialogs.answer(session, await self._renderer.summary(session), dialog, form)
+
+    async def service_wizard(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show the wizard that makes a service highly available."""
+        del request
+        return await self._wizards.create_service(session, await self._renderer.summary(session), form)
+
+    async def quorum_wizard(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show the quorum wizard."""
+        summary, choice = await self._renderer.summary(session), request.path_params.get("choice", "")
+        response = await self._wizards.choose_quorum(session, summary, request.url.path, choice, form)
+        return response or self.not_found(request)
+
+    async def add_node(self, request: Request, session: str) -> Response:
+        """Show how to join a node."""
+        summary = await self._renderer.summary(session)
+        return await self._wizards.add_node(session, summary, wants_token=request.method == "POST")
+
+    async def act(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Preview or run an action on an object."""
+        given, summary = request.path_params, await self._renderer.summary(session)
+        dialog = action_dialog(request.url.path, given["kind"], given["name"], given["verb"], summary, form)
+        if dialog is None:
+            return self.not_found(request)
+        return await self._dialogs.answer(session, summary, dialog, form)
+
+    async def note(self, request: Request, session: str, form: dict[str, str]) -> Response:
+        """Show an incident, or add a note to it. If the note is rejected, the page keeps its text."""
+        path, problems = f"/v1/incidents/{quote(request.path_params['id'])}", tuple[Problem, ...]()
+        text = form.get("text", "").replace("\r\n", "\n")
+        if form.get("do") == "it":
+            try:
+                await self._daemon.change(session, "POST", f"{path}/notes", {"text": text})
+                return RedirectResponse(path.removeprefix("/v1"), 303)
+            except RequestFailed as refused:
+                problems = refused.problems
+        summary, found, changes = await asyncio.gather(
+            self._renderer.summary(session),
+            self._daemon.read(session, path, IncidentView),
+            self._daemon.history(session, limit="200"),
+        )
+        content = incident_page(summary, found, changes)
+        return self._renderer.show(
+            "incident.html", session, summary, "incidents", content=content, text=text, problems=problems
+        )
+
+    async def properties(self, request: Request, session: str) -> tuple[str, str, tuple[PropertyView, ...]]:
+        """Return the kind, name and properties of the object in the request's path."""
+        kind, name = request.path_params.get("kind", "cluster"), request.path_params.get("name", "")
+        name = "" if kind == "cluster" else name
+        return kind, name, await self.settings_of(session, kind, name)
+
+    async def settings_of(self, session: str, kind: str, name: str) -> tuple[PropertyView, ...]:
+        """Return an object's properties. For the cluster, `name` is empty."""
+        query = {"kind": kind} | ({"object": name} if name else {})
+        found = await self._daemon.read(session, "/v1/properties", PropertyList, **query)
+        return found.objects[0].properties
+
+    def not_found(self, request: Request) -> Response:
+        """Return the 404 page."""
+        return self._renderer.render("refused.html", 404, problems=(error("page_unknown", path=request.url.path),))

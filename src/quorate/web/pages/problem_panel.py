@@ -1,0 +1,183 @@
+"""The problem panel at the top of an object's page: what is wrong and why, the log, and suggested fixes."""
+
+from __future__ import annotations
+
+import datetime as dt
+from collections.abc import Collection, Iterable
+from typing import Final
+
+from quorate.model.base import LocalValue
+from quorate.model.formatting import capitalized, join_names
+from quorate.model.problems import Problem
+from quorate.output.badges import node_badge, resource_badge
+from quorate.output.cluster_summary import (
+    ClusterSummary,
+    fatal_losses,
+    is_in_transition,
+    is_served,
+    without_failover_target,
+)
+from quorate.output.times import Clock
+from quorate.schema.explanations import GroupExplanation, NodeExplanation, ResourceExplanation
+from quorate.schema.objects import GroupView, NodeView, ResourceView
+from quorate.schema.support import ResourceLog
+from quorate.web.pages.remedies import (
+    Button,
+    Remedy,
+    action_button,
+    edit_button,
+    object_path,
+    placement_remedies,
+    remedy_of,
+    view_button,
+)
+
+SHOWN_WARNINGS: Final = frozenset(
+    {
+        *("change_not_in_effect", "health_check_never_passed"),
+        *("replica_fails", "replica_stalled", "replica_lags", "restart_pending", "database_backup_problem"),
+        *("adoption_pending", "unmanaged_server_runs", "unmanaged_server_stopped"),
+    }
+)
+"""The resource warnings that a group's page shows even if the group is in its desired state."""
+
+
+class LogExcerpt(LocalValue):
+    """A resource's newest log lines."""
+
+    resource: str
+    link: str
+    """The path of the full log page."""
+    lines: tuple[tuple[str, str, str], ...]
+    """The time, node and text of each line."""
+    note: str
+    """Why lines are missing. Empty if none are."""
+
+
+class ProblemPanel(LocalValue):
+    """The content of a problem panel. It is red if `sign` is `fail`."""
+
+    sign: str
+    headline: str
+    causes: tuple[str, ...]
+    remedies: tuple[Remedy, ...]
+    log: LogExcerpt | None = None
+
+
+def log_excerpt(clock: Clock, resource: ResourceView, found: ResourceLog | None) -> LogExcerpt:
+    """Format a log for display. `found` is None if the request timed out."""
+    link = f"{object_path('resources', resource.full_name)}/log"
+    if found is None:
+        return LogExcerpt(resource.name, link, (), "The nodes have not sent the log in time.")
+    times = (dt.datetime.fromtimestamp(line.at_us / 1e6, dt.UTC).isoformat() for line in found.lines)
+    lines = tuple((clock.when(at), line.node, line.text) for at, line in zip(times, found.lines, strict=True))
+    note = (
+        f"No response from {join_names(found.silent)}." if found.silent else "" if lines else "It has written nothing."
+    )
+    return LogExcerpt(resource.name, link, lines, note)
+
+
+def failed_resource(resources: Iterable[ResourceView]) -> ResourceView | None:
+    """Return the resource whose log best explains a problem: one that failed itself and has not recovered."""
+    failed = (one for one in resources if one.last_failure and one.state != "online")
+    stuck = (one for one in resources if one.state == "unable_to_stop")
+    return next(stuck, None) or next((one for one in failed if one.desired_state == "online"), None)
+
+
+def is_about_resources(problem: Problem, group: GroupView) -> bool:
+    """Return True if a status problem concerns a resource of this group."""
+    return any(problem.where in {f"resource.{one.name}", f"resource.{one.full_name}"} for one in group.resources)
+
+
+def group_panel(
+    summary: ClusterSummary, group: GroupView, found: GroupExplanation, log: LogExcerpt | None
+) -> ProblemPanel | None:
+    """Return the panel for a group that does not run as it should, or that one more node failure would stop."""
+    since = {node.name: summary.clock.when(node.since) for node in summary.status.nodes if node.since}
+    remedies, failed = tuple(map(remedy_of, found.what_would_help)), failed_resource(group.resources)
+    if failed is not None or not (is_served(group) or is_in_transition(group)):
+        if failed is not None:
+            remedies = _with_settings(remedies, failed)
+        elif group.state == "on_hold":
+            remedies = placement_remedies(found, since) or remedies
+        if not any(one.buttons for one in remedies):
+            remedies += (_last_resort(summary, group),)
+        names = {group.name, *(one.name for one in group.resources)}
+        causes = _sentences((*found.why_not_running, *found.waits_for, *found.due_now), names)
+        return ProblemPanel("risk" if is_served(group) else "fail", found.headline, causes, remedies, log)
+    if summary.is_old:
+        return None
+    if warnings := [
+        one for one in summary.status.problems if one.code in SHOWN_WARNINGS and is_about_resources(one, group)
+    ]:
+        told = _sentences((one.what for one in warnings), ())
+        return ProblemPanel("risk", told[0], told[1:], tuple(dict.fromkeys(remedy_of(one.remedy) for one in warnings)))
+    if group.desired_state == "offline":
+        return None
+    if nodes := without_failover_target(summary.forecast).get(group.name):
+        headline = f"If {join_names(nodes, 'or')} is lost, no other node can take {group.name}."
+        return ProblemPanel("risk", headline, (), placement_remedies(found, since) or remedies)
+    if fatal := fatal_losses(summary.forecast):
+        headline = f"If {join_names(fatal, 'or')} is lost, the cluster has no majority, and {group.name} stops."
+        store = summary.status.store
+        down = [node.name for node in summary.status.nodes if node.voter and node.name not in store.voters_up]
+        repairs = (Remedy(f"Repair {node}.", (view_button("nodes", node),)) for node in down)
+        return ProblemPanel(
+            "risk", headline, (), (*repairs, Remedy("Add a voter.", (Button("See who votes", "/quorum"),)))
+        )
+    return None
+
+
+def _last_resort(summary: ClusterSummary, group: GroupView) -> Remedy:
+    """Return a fallback remedy for when the explanation offers nothing that the console can do."""
+    is_up = any(node.name == group.owner and node.state == "up" for node in summary.status.nodes)
+    if group.owner and (not is_up or group.state == "suspended"):
+        return Remedy(f"Find out what is wrong with {group.owner}.", (view_button("nodes", group.owner),))
+    return Remedy("Try another node.", (action_button("groups", group.name, "move"),))
+
+
+def _with_settings(remedies: tuple[Remedy, ...], failed: ResourceView) -> tuple[Remedy, ...]:
+    """Return the remedies, with a button for the failed resource's settings first."""
+    button, (first, *others) = (
+        edit_button(failed.full_name),
+        remedies or (Remedy(f"Check the settings of {failed.name}."),),
+    )
+    if any(known.words == button.words for one in remedies for known in one.buttons):
+        return remedies
+    return (Remedy(first.words, (button, *first.buttons)), *others)
+
+
+def _sentences(texts: Iterable[str], names: Collection[str]) -> tuple[str, ...]:
+    """Format texts as sentences. A leading name from `names` is not capitalized."""
+    return tuple(f"{(text if text.split()[0] in names else capitalized(text)).removesuffix('.')}." for text in texts)
+
+
+def resource_panel(resource: ResourceView, found: ResourceExplanation, log: LogExcerpt | None) -> ProblemPanel | None:
+    """Return the panel for a resource that has failed or has suggested fixes."""
+    sign, _ = resource_badge(resource.state, resource.desired_state)
+    if sign not in {"fail", "wait"} and (sign == "off" or not found.what_would_help):
+        return None
+    remedies = tuple(map(remedy_of, found.what_would_help))
+    if failed_resource((resource,)) is not None:
+        remedies = _with_settings(remedies, resource)
+    if not any(one.buttons for one in remedies):
+        remedies += (Remedy("The page of its group says more.", (view_button("groups", resource.group),)),)
+    causes = _sentences((*found.why_so, *found.waits_for), {resource.name, resource.group})
+    return ProblemPanel("risk" if sign == "on" else sign, found.headline, causes, remedies, log)
+
+
+def node_panel(node: NodeView, found: NodeExplanation) -> ProblemPanel | None:
+    """Return the panel for a node that is not simply up."""
+    sign, _ = node_badge(node)
+    if sign == "on" and not found.what_would_help:
+        return None
+    remedies = tuple(map(remedy_of, found.what_would_help))
+    if node.state == "down":
+        if node.groups:
+            words = "If the machine is certainly off, its groups need not wait."
+            remedies += (Remedy(words, (action_button("nodes", node.name, "confirm-off"),)),)
+        remedies += (Remedy("If it will never come back, remove it.", (action_button("nodes", node.name, "evict"),)),)
+    elif node.suspected or node.state == "suspended":
+        remedies += (Remedy("Check its networks.", (Button("See the heartbeats", "/networks"),)),)
+    causes = _sentences((*found.why_so, *found.leaving), {node.name, *node.groups})
+    return ProblemPanel("risk" if sign == "on" else sign, found.headline, causes, remedies)

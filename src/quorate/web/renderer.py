@@ -1,0 +1,70 @@
+"""Renders the console's pages in their shared layout."""
+
+from __future__ import annotations
+
+import asyncio
+import datetime as dt
+
+from starlette.responses import HTMLResponse, Response
+
+from quorate.model.formatting import capitalized, join_names, readable, seconds
+from quorate.output.actions import menu_actions
+from quorate.output.cluster_summary import MAX_DOTS, ClusterSummary, summarize
+from quorate.output.replicas import backups_text
+from quorate.output.times import Clock, month_name
+from quorate.schema.incidents import IncidentList
+from quorate.schema.objects import WhoAmI
+from quorate.schema.previews import Forecast
+from quorate.web import drawing
+from quorate.web.daemon_client import DaemonClient
+from quorate.web.pages.remedies import remedy_of
+from quorate.web.protection import csrf_token
+from quorate.web.results import RecentResults
+from quorate.web.status_cache import StatusCache
+from quorate.web.templating import create_environment
+from quorate.web.view_cache import ViewCache
+
+
+class Renderer:
+    """Renders the templates."""
+
+    def __init__(
+        self, daemon: DaemonClient, views: ViewCache, status_cache: StatusCache, results: RecentResults
+    ) -> None:
+        self._daemon, self._views, self._status_cache, self._results = daemon, views, status_cache, results
+        self._templates = create_environment()
+        self._templates.filters["listed"] = join_names
+        self._templates.filters["capitalize_first"] = capitalized
+        self._templates.filters["backups_text"] = backups_text
+        self._templates.filters |= {"readable": readable, "seconds": seconds, "month": month_name}
+        self._templates.globals.update(
+            mark=drawing.state_icon,
+            icon=drawing.icon,
+            seat=drawing.role_icon,
+            voters=drawing.voter_dots,
+            tree=drawing.dependency_tree,
+            course=drawing.phase_bar,
+            remedy_of=remedy_of,
+            acts_of=menu_actions,
+            MOST_DOTS=MAX_DOTS,
+        )
+
+    async def summary(self, session: str) -> ClusterSummary:
+        """Return the cluster summary that every page shows. Raises RequestFailed."""
+        me = await self._daemon.read(session, "/v1/me", WhoAmI)  # the daemon authorizes the session
+        status, forecast, incidents = await asyncio.gather(
+            self._status_cache.read(session, me),
+            self._views.read_if_ready(session, me, "/v1/forecast", Forecast),
+            self._views.read(session, me, "/v1/incidents", IncidentList),
+        )
+        clock = Clock(dt.datetime.now(dt.UTC), str(status.properties.get("time_zone") or ""))
+        return summarize(status, me, forecast or Forecast(as_of=status.as_of, losses=()), incidents, clock)
+
+    def show(self, template: str, session: str, summary: ClusterSummary, section: str, /, **values: object) -> Response:
+        """Render a page in the layout. `section` is its menu section."""
+        own, result = csrf_token(session), self._results.get(session)
+        return self.render(template, 200, summary=summary, section=section, own_text=own, result=result, **values)
+
+    def render(self, template: str, status: int, /, **values: object) -> Response:
+        """Render a page without the layout."""
+        return HTMLResponse(self._templates.get_template(template).render(**values), status)

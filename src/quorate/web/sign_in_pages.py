@@ -1,0 +1,127 @@
+"""Signs users in to and out of the console."""
+
+from __future__ import annotations
+
+from typing import Final
+from urllib.parse import quote
+
+from starlette.requests import Request
+from starlette.responses import RedirectResponse, Response
+
+from quorate.model.problems import Problem
+from quorate.schema.objects import WhoAmI
+from quorate.schema.users import SignInRequest
+from quorate.web.daemon_client import DaemonClient, RequestFailed
+from quorate.web.protection import csrf_token, read_form, same_origin
+from quorate.web.renderer import Renderer
+from quorate.wire.console_connection import bind_session, cookie_of
+
+COOKIE: Final = "__Host-quorate"
+
+SAVED_FIELD_PREFIX: Final = "typed."
+"""Name prefix of the fields that the user had filled in before the session expired."""
+UNSAVED_FIELDS: Final = frozenset({"own_text", "seen", "do"})
+"""Fields that are not carried over to a new session, so the user sees the preview again before any change."""
+
+
+class SignInPages:
+    """The sign-in and sign-out pages."""
+
+    def __init__(self, daemon: DaemonClient, renderer: Renderer) -> None:
+        self._daemon, self._renderer = daemon, renderer
+
+    async def prompt(self, request: Request) -> Response:
+        """Show the sign-in page, which then redirects to the requested page.
+
+        If the session expired while a form was open, the page preserves the user's input.
+        """
+        if request.method != "POST" or not same_origin(request):
+            wanted = request.url.path + (f"?{request.url.query}" if request.url.query else "")
+            return RedirectResponse("/sign-in" if wanted == "/" else f"/sign-in?back={quote(wanted, safe='/')}", 303)
+        return self._renderer.render(
+            "sign-in.html", 200, code="", problems=(), name="", back=request.url.path, typed=await _user_input(request)
+        )
+
+    async def resume_form(self, request: Request, session: str) -> Response:
+        """Handle a form from a previous session. The user has signed in again, perhaps in another window."""
+        if not same_origin(request) or not await self.is_valid_session(session):
+            return self._renderer.render("refused.html", 403, problems=())
+        return self._continue(session, request.url.path, await _user_input(request), 403)
+
+    def _continue(self, session: str, back: str, typed: dict[str, str], status: int = 200) -> Response:
+        return self._renderer.render("continue.html", status, back=back, typed=typed, own_text=csrf_token(session))
+
+    async def is_valid_session(self, session: str) -> bool:
+        """Return False if the daemon no longer accepts this session."""
+        try:
+            await self._daemon.read(session, "/v1/me", WhoAmI)
+        except RequestFailed as problem:
+            return problem.status != 403
+        return True
+
+    async def show(self, request: Request) -> Response:
+        """Show the sign-in page."""
+        code, back = request.query_params.get("code", ""), request.query_params.get("back", "")
+        name, problems = "", tuple[Problem, ...]()
+        if code:
+            try:
+                name = (await self._daemon.sign_in(SignInRequest(code=code, only_look=True))).name
+            except RequestFailed as refused:  # the user can sign in with a password instead
+                code, problems = "", refused.problems
+        return self._renderer.render("sign-in.html", 200, code=code, problems=problems, name=name, back=back, typed={})
+
+    async def sign_in(self, request: Request) -> Response:
+        """Start a session, or show the error."""
+        if not same_origin(request):
+            return self._renderer.render("refused.html", 403, problems=())
+        form = await read_form(request)
+        given = {field: form.get(field, "") for field in ("name", "password", "code")}
+        back, typed = (
+            form.get("back", ""),
+            {
+                name.removeprefix(SAVED_FIELD_PREFIX): value
+                for name, value in form.items()
+                if name.startswith(SAVED_FIELD_PREFIX)
+            },
+        )
+        own = session_of(request)
+        if form.get("elsewhere") and _is_own_path(back) and own and await self.is_valid_session(own):
+            return self._continue(own, back, typed)
+        try:
+            result = await self._daemon.sign_in(SignInRequest(source=_address_of(request), only_look=False, **given))
+        except RequestFailed as problem:
+            shown = {"code": "", "name": given["name"], "back": back, "typed": typed}
+            return self._renderer.render("sign-in.html", problem.status, problems=problem.problems, **shown)
+        response: Response = RedirectResponse(back if _is_own_path(back) else "/", 303)
+        if typed and _is_own_path(back):
+            response = self._continue(result.session, back, typed)
+        response.set_cookie(COOKIE, cookie_of(result.session), secure=True, httponly=True, samesite="strict", path="/")
+        return response
+
+    async def sign_out(self, request: Request, session: str) -> Response:
+        """End a session."""
+        del request
+        await self._daemon.sign_out(session)
+        response = RedirectResponse("/sign-in", 303)
+        response.delete_cookie(COOKIE, secure=True, httponly=True, samesite="strict", path="/")
+        return response
+
+
+def session_of(request: Request) -> str:
+    """Return the browser's session token, or "" if it sent no cookie."""
+    cookie = request.cookies.get(COOKIE, "")
+    return bind_session(cookie, _address_of(request)) if cookie else ""
+
+
+def _address_of(request: Request) -> str:
+    return request.client.host if request.client is not None else ""
+
+
+async def _user_input(request: Request) -> dict[str, str]:
+    """Return the user's input from the request's form."""
+    return {name: value for name, value in (await read_form(request)).items() if name not in UNSAVED_FIELDS}
+
+
+def _is_own_path(path: str) -> bool:
+    """Return True if the path is local to this console. Browsers treat a backslash as a slash."""
+    return path.startswith("/") and not path.startswith("//") and "\\" not in path

@@ -1,0 +1,111 @@
+"""Caches the cluster status, which every page shows.
+
+The status of a large cluster takes the daemon half a second. So if only a few groups have changed, the console fetches
+just those, and the full status a little later.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Iterable
+from typing import Final
+from urllib.parse import quote
+
+from quorate.model.base import replace
+from quorate.runtime.tasks import start_task
+from quorate.schema.events import StoreChange
+from quorate.schema.objects import ClusterStatus, GroupView, WhoAmI
+from quorate.web.budgets import ViewBudgets
+from quorate.web.daemon_client import DaemonClient, RequestFailed
+from quorate.web.view_cache import ViewCache, position_of
+
+STATUS_PATH: Final = "/v1/cluster"
+MAX_GROUPS: Final = 20
+"""If more groups have changed, the console fetches the full status."""
+Position = tuple[int, int]
+
+
+class StatusCache:
+    """Keeps the cached cluster status up to date."""
+
+    def __init__(self, daemon: DaemonClient, views: ViewCache, budgets: ViewBudgets) -> None:
+        self._daemon, self._views, self._budgets = daemon, views, budgets
+        self._status: ClusterStatus | None = None
+        self._whole: ClusterStatus | None = None
+        """The last full status from the daemon."""
+        self._at: Position = (0, 0)
+        """The store position (generation, revision) of the cached status."""
+        self.notified: Position = (0, 0)
+        """The position up to which all change events have been received."""
+        self._groups: dict[str, Position] = {}
+        """The changed groups, each with the position of its last change."""
+        self._others: Position = (0, 0)
+        """The position of the last change that affected more than groups."""
+        self._updating: asyncio.Task[None] | None = None
+
+    def record_change(self, change: StoreChange | None) -> float:
+        """Record a change event. Return the seconds until pages can fetch the new state."""
+        if change is None:
+            self.notified = (0, 0)
+            return 0.0
+        position = self.notified = (change.generation, change.revision)
+        if change.others:
+            self._others = position
+            return self._budgets.wait_s(STATUS_PATH)
+        self._groups |= dict.fromkeys(change.groups, position)
+        return 0.0
+
+    async def read(self, session: str, me: WhoAmI) -> ClusterStatus:
+        """Return the status. `me` tells how fresh the daemon's data is. Raises RequestFailed."""
+        if self._status is not None and self._can_update(position_of(me)):
+            if self._updating is None or self._updating.done():
+                self._updating = start_task(self._update(session, self._status), "status", raises=RequestFailed)
+            # If a group was deleted or the session has expired, the full status will show it.
+            with contextlib.suppress(RequestFailed):
+                await asyncio.shield(self._updating)
+            whole = await self._views.read_slow(session, me, STATUS_PATH, ClusterStatus)
+        else:
+            whole = await self._views.read(session, me, STATUS_PATH, ClusterStatus)
+        at = (whole.as_of.generation, whole.as_of.revision)
+        if self._status is None or (whole is not self._whole and at >= self._at):
+            self._status, self._at = whole, at
+            self._groups = {name: changed for name, changed in self._groups.items() if changed > at}
+        self._whole = whole
+        return self._status
+
+    def close(self) -> None:
+        """Cancel the fetch of changed groups."""
+        if self._updating is not None:
+            self._updating.cancel()
+
+    def _can_update(self, wanted: Position) -> bool:
+        """Return True if only a few groups have changed since the cached status."""
+        is_notified = wanted <= max(self.notified, self._at)
+        return is_notified and self._others <= self._at and len(self._groups) <= MAX_GROUPS
+
+    async def _update(self, session: str, status: ClusterStatus) -> None:
+        """Fetch the changed groups."""
+        notified, names = self.notified, tuple(self._groups)
+        if not names:
+            self._at = max(self._at, notified)
+            return
+        paths = (f"/v1/groups/{quote(name)}" for name in names)
+        fresh = await asyncio.gather(*(self._daemon.read(session, path, GroupView) for path in paths))
+        self._status, self._at = _with_groups(status, fresh), notified
+        self._groups = {name: changed for name, changed in self._groups.items() if changed > notified}
+
+
+def _with_groups(status: ClusterStatus, fresh: Iterable[GroupView]) -> ClusterStatus:
+    """Return the status with these groups replacing their previous versions."""
+    by_id = {group.id: group for group in fresh}
+    groups = tuple(by_id.get(group.id, group) for group in status.groups)
+    owned: dict[str, list[str]] = {}
+    for group in groups:
+        owned.setdefault(group.owner, []).append(group.name)
+        for instance in group.copies.nodes if group.copies is not None else ():
+            owned.setdefault(instance.node, []).extend(
+                [f"{group.name}@{instance.node}"] if instance.state != "offline" else []
+            )
+    nodes = tuple(replace(node, groups=tuple(sorted(owned.get(node.name, ())))) for node in status.nodes)
+    return replace(status, groups=groups, nodes=nodes)

@@ -1,0 +1,150 @@
+"""Caches the cluster views that every page shows.
+
+Hundreds of pages can be open, and some views of a large cluster take the daemon seconds. So each view is fetched once
+for all pages, and again only after the store has changed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Mapping
+from typing import Final, TypeVar, cast
+
+from quorate.model.base import MutableState, Value
+from quorate.runtime.tasks import start_task
+from quorate.schema.objects import WhoAmI
+from quorate.web.budgets import ViewBudgets, ViewKey
+from quorate.web.daemon_client import DaemonClient, RequestFailed
+
+V = TypeVar("V", bound=Value)
+MAX_AGE_S: Final = 10.0
+"""Maximum age of a cached view, because parts of it change without a change in the store."""
+FIRST_WAIT_S: Final = 2.0
+"""How long a page waits for an optional view. On a busy machine, a worker takes longer than this to start."""
+
+
+class _CacheEntry(MutableState):
+    position: tuple[int, int]
+    """The store generation and revision that the view reflects."""
+    response: asyncio.Task[Value]
+    ended_s: float = 0.0
+    renewal_failed: bool = False
+
+    @property
+    def has_response(self) -> bool:
+        """True if the daemon has responded."""
+        return self.response.done() and not self.response.cancelled() and self.response.exception() is None
+
+
+class ViewCache:
+    """Caches the views that every page shows. `renewed` is called when pages should reload them."""
+
+    def __init__(self, daemon: DaemonClient, budgets: ViewBudgets, renewed: Callable[[], None]) -> None:
+        self._daemon, self._budgets, self._renewed = daemon, budgets, renewed
+        self._entries: dict[ViewKey, _CacheEntry] = {}
+        self._renewals: dict[ViewKey, _CacheEntry] = {}
+        """Slow views that are being refreshed while pages still show the previous ones."""
+        self._timers: dict[ViewKey, asyncio.TimerHandle] = {}
+
+    async def read(self, session: str, me: WhoAmI, path: str, kind: type[V], /, **query: str) -> V:
+        """Return a view. `me` is the daemon's response about the user, and tells how fresh its data is.
+
+        Raises RequestFailed.
+        """
+        key = _key(path, query)
+        entry = self._entries.get(key)
+        if entry is not None and entry.has_response and not _is_current(entry, me) and self._budgets.wait_s(*key):
+            self._renew_later(key)
+        elif entry is None or not _is_current(entry, me):
+            entry = self._entries[key] = self._fetch(session, me, path, kind, query)
+        try:
+            return cast("V", await asyncio.shield(entry.response))
+        except RequestFailed as problem:
+            if self._entries.get(key) is entry:
+                del self._entries[key]
+            if problem.status != 403:
+                raise
+            return await self._daemon.read(session, path, kind, **query)  # another user's session has expired
+
+    async def read_slow(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V:
+        """Return a slow view without waiting, even if it is stale, and refresh it. Raises RequestFailed."""
+        key, entry = (path,), self._entries.get((path,))
+        if entry is None or not entry.has_response:
+            return await self.read(session, me, path, kind)
+        if not _is_current(entry, me) and key not in self._renewals:
+            if self._budgets.wait_s(*key):
+                self._renew_later(key)
+            else:
+                renewal = self._renewals[key] = self._fetch(session, me, path, kind, {})
+                renewal.response.add_done_callback(lambda _: self._finish_renewal(key))
+        return cast("V", entry.response.result())
+
+    async def read_if_ready(self, session: str, me: WhoAmI, path: str, kind: type[V], /) -> V | None:
+        """Like `read_slow`, but return None if the first request times out or the last one failed."""
+        try:
+            async with asyncio.timeout(FIRST_WAIT_S):
+                if (first := self._entries.get((path,))) is not None:
+                    await asyncio.wait([first.response])  # a cluster change must not restart the request
+                found = await self.read_slow(session, me, path, kind)
+                return None if first is not None and first.renewal_failed else found
+        except TimeoutError:
+            if (entry := self._entries.get((path,))) is not None:
+                entry.response.add_done_callback(lambda _: self._renewed())
+        except RequestFailed:
+            pass
+        return None
+
+    def close(self) -> None:
+        """Cancel all requests."""
+        for timer in self._timers.values():
+            timer.cancel()
+        for entry in (*self._entries.values(), *self._renewals.values()):
+            entry.response.cancel()
+
+    def _renew_later(self, key: ViewKey) -> None:
+        """Make the pages reload as soon as the view's budget allows it."""
+
+        def renew() -> None:
+            del self._timers[key]
+            self._renewed()
+
+        if key not in self._timers:
+            self._timers[key] = asyncio.get_running_loop().call_later(self._budgets.wait_s(*key), renew)
+
+    def _finish_renewal(self, key: ViewKey) -> None:
+        renewal = self._renewals.pop(key)
+        if renewal.has_response:
+            self._entries[key] = renewal
+            self._renewed()
+        elif not renewal.response.cancelled() and (entry := self._entries.get(key)) and not entry.renewal_failed:
+            entry.renewal_failed = True
+            self._renewed()
+
+    def _fetch(self, session: str, me: WhoAmI, path: str, kind: type[V], query: dict[str, str]) -> _CacheEntry:
+        reading = self._daemon.read(session, path, kind, **query)
+        response: asyncio.Task[Value] = start_task(reading, "view", raises=RequestFailed)
+        entry, began_s, key = _CacheEntry(position_of(me), response), _now_s(), _key(path, query)
+
+        def note_end(_: asyncio.Task[Value]) -> None:
+            entry.ended_s = _now_s()
+            self._budgets.charge(key, began_s, entry.ended_s)
+
+        response.add_done_callback(note_end)
+        return entry
+
+
+def _key(path: str, query: Mapping[str, str]) -> ViewKey:
+    return (path, *(text for pair in sorted(query.items()) for text in pair))
+
+
+def _is_current(entry: _CacheEntry, me: WhoAmI) -> bool:
+    return entry.position == position_of(me) and (not entry.ended_s or _now_s() < entry.ended_s + MAX_AGE_S)
+
+
+def position_of(me: WhoAmI) -> tuple[int, int]:
+    """Return the store generation and revision that the daemon has seen."""
+    return (me.as_of.generation, me.as_of.revision) if me.as_of is not None else (0, 0)
+
+
+def _now_s() -> float:
+    return asyncio.get_running_loop().time()
