@@ -20,7 +20,7 @@ import sys
 import time
 
 from simulator.options import Options
-from simulator.stories.storage_stories import holder
+from simulator.scenarios.storage_scenarios import holder
 from simulator.world import World
 
 from figures import exit_status, report, report_runs, sized

@@ -11,8 +11,8 @@ import itertools
 from collections.abc import Callable, Iterator
 
 import pytest
+from fakes.scsi_memory import MemoryTarget
 from servers.iscsi_target import OpenDisk
-from twins.scsi_memory import MemoryTarget
 
 from quorate.adapters.scsi.commands import Conflict
 from quorate.adapters.scsi.shared_disk import SharedDisk

@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
+from fakes.worker_memory import MemoryWorker
 from loop_clock import leap
 from servers.rest_server import SITE, codes, rest_server
-from twins.worker_memory import MemoryWorker
 
 APPLY = "/v1/configuration/apply?ignore_agent=true"
 

@@ -18,13 +18,13 @@ from urllib.parse import quote
 import httpx2
 import msgspec.inspect
 import pytest
+from fakes.worker_memory import MemoryWorker
 from hostile_texts import hostile_texts
 from in_every_process.loop_watch import slowdown
 from in_memory.console_browser import Browser, browser
 from in_soak import SEED
 from servers.rest_server import SITE, Rest, codes, rest_server
 from starlette.routing import Route as ServedRoute
-from twins.worker_memory import MemoryWorker
 
 from quorate.api import caller_limits, forwarding, routes
 from quorate.api.app import build_app

@@ -8,10 +8,10 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
+from fakes.store_memory import Fault
 from in_memory.node_in_memory import NodeInMemory
 from loop_clock import pass_time
 from servers.rest_server import ME, SITE, Rest, codes, read_events, rest_server
-from twins.store_memory import Fault
 
 from quorate.adapters.quorum_storage.directory import Directory
 from quorate.adapters.quorum_storage.witness_share import ShareWitness

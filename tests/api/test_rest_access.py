@@ -7,9 +7,9 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
+from fakes.store_memory import Call, Fault
 from servers.rest_server import ME, Rest, codes, rest_server
 from starlette.routing import Route
-from twins.store_memory import Call, Fault
 
 from quorate.api.app import MAX_LOGGED_CHARACTERS, MAX_SIMULTANEOUS_JOINS, build_app
 from quorate.api.forwarding import Forwarder

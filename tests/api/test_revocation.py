@@ -9,8 +9,8 @@ from pathlib import Path
 
 import httpx2
 import pytest
+from fakes.store_memory import Call, Fault
 from servers.rest_server import Rest, codes, rest_server
-from twins.store_memory import Call, Fault
 
 from quorate.adapters import pki
 from quorate.api.listeners.server import ApiServer, ConsoleSocket

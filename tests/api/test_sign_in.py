@@ -8,12 +8,12 @@ from pathlib import Path
 
 import httpx2
 import pytest
+from fakes.store_engine import MAX_TXN_OPS
+from fakes.store_memory import Fault
 from in_memory.commands_run import run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from servers.rest_server import codes
 from starlette.routing import Route
-from twins.store_engine import MAX_TXN_OPS
-from twins.store_memory import Fault
 
 from quorate.api.app import build_app
 from quorate.api.forwarding import Forwarder

@@ -6,8 +6,8 @@ import asyncio
 import dataclasses
 
 import pytest
+from fakes.store_memory import Fault
 from in_memory.two_nodes import TwoNodes
-from twins.store_memory import Fault
 
 from quorate.api.routes import ROUTES
 from quorate.client import (

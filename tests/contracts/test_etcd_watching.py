@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from twins.store_memory import Call, Fault, MemoryStore
+from fakes.store_memory import Call, Fault, MemoryStore
 
 from quorate.adapters.etcd.errors import NoResponse, NotSent, Refused
 from quorate.adapters.etcd.messages import Event, Header, StoredKey, WatchResponse

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Protocol
 
 import pytest
+from fakes.fencing_memory import MemoryAgents
 from fence_program import install
-from twins.fencing_memory import MemoryAgents
 
 from quorate.adapters.fencing import InstalledAgents
 from quorate.ports.fencing import AgentResult, FenceAgents

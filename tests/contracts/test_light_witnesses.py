@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Protocol
 
 import pytest
+from fakes.light_witness_memory import MemoryWitness
 from servers.object_servers import Kind, ObjectServers, running_servers, write_credentials
 from servers.tcp_proxy import TcpProxy
-from twins.light_witness_memory import MemoryWitness
 
 from quorate.adapters.quorum_storage.light_witnesses import open_light_witness
 from quorate.adapters.quorum_storage.witness_share import KEPT_GENERATIONS, ShareWitness

@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import Protocol
 
 import pytest
+from fakes.quorum_storage_memory import MemoryStorage
+from fakes.scsi_memory import MemoryTarget
 from loop_clock import leap
 from servers.iscsi_target import OpenDisk, Target, running_target
-from twins.quorum_storage_memory import MemoryStorage
-from twins.scsi_memory import MemoryTarget
 
 from quorate.adapters.quorum_storage import claim_block
 from quorate.adapters.quorum_storage.block_device import RENEWAL_MODULUS, START_MODULUS, BlockDevice, ClaimKey

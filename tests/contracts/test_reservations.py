@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from fakes.scsi_memory import MemoryTarget
 from servers.iscsi_target import OpenDisk, Target, running_target, write
-from twins.scsi_memory import MemoryTarget
 
 from quorate.adapters.scsi import commands
 from quorate.adapters.scsi.commands import Conflict, ReservationType

@@ -13,9 +13,9 @@ from operator import methodcaller
 from pathlib import Path
 
 import pytest
+from fakes.worker_memory import MemoryWorker
 from loop_clock import leap
 from servers.rest_server import SITE, rest_server
-from twins.worker_memory import MemoryWorker
 
 from quorate.adapters.worker.process import GRACE_S, IDLE_S, Limits, WorkerProcess
 from quorate.control.execution.access import UNKNOWN_CALLER, Role, require_role

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import cast
 
 import pytest
-from twins.store_memory import Fault, MemoryStore
+from fakes.store_memory import Fault, MemoryStore
 
 from quorate.core.authority import purposes
 from quorate.core.authority.step_context import CommitRequest, NotExecuted, ReadRequest, Responded, Unknown

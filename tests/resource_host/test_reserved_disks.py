@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
+from fakes.scsi_memory import MemoryTarget
 from real_nodes.partitions import add_partition, delete_partition
 from servers.iscsi_target import OpenDisk, Target, running_target, write
-from twins.scsi_memory import MemoryTarget
 
 from quorate.adapters.scsi.commands import Status
 from quorate.adapters.scsi.shared_disk import SharedDisk

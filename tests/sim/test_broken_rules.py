@@ -1,7 +1,7 @@
 """Each rule is broken on purpose, and the checkers must notice it: with random seeds, or with a story for this rule.
 
 `pytest -rP` prints the seed or the story that showed the broken rule. If a broken rule needs more than `SEEDS` random
-clusters, it has a story in `simulator.stories.stories`.
+clusters, it has a story in `simulator.scenarios.scenarios`.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from simulator.broken_rules.rules import BrokenRule
 from simulator.random_cluster import draw, draw_with_silences
 from simulator.recovery.episodes import run_episodes
 from simulator.run import run
-from simulator.stories.stories import SCENARIOS, Scenario
+from simulator.scenarios.scenarios import SCENARIOS, Scenario
 
 pytestmark = [pytest.mark.no_cover, pytest.mark.slow]
 

@@ -6,7 +6,7 @@ import re
 
 import pytest
 from simulator.options import Options
-from simulator.stories.scripts import coordinator, isolate
+from simulator.scenarios.scripts import coordinator, isolate
 from simulator.world import World
 
 from quorate.core.incidents.interruptions import InterruptionRecorder

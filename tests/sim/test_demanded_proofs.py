@@ -9,8 +9,8 @@ import pytest
 from in_soak import first
 from simulator.broken_rules.rules import BrokenRule
 from simulator.options import Options
-from simulator.stories import proof_scripts
-from simulator.stories.stories import BASE, Scenario
+from simulator.scenarios import proof_scripts
+from simulator.scenarios.scenarios import BASE, Scenario
 
 from quorate.core.authority.timings import FAST
 from quorate.model.base import replace

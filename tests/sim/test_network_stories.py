@@ -12,8 +12,8 @@ import pytest
 from in_soak import first
 from simulator.options import Options, recovery_bound_s
 from simulator.run import judge
-from simulator.stories import network_scripts as scripts
-from simulator.stories.scripts import coordinator
+from simulator.scenarios import network_scripts as scripts
+from simulator.scenarios.scripts import coordinator
 from simulator.world import World
 
 from quorate.core.authority.timings import DEFAULT, FAST, Timings

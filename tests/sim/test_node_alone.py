@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from simulator.options import Fault, FaultKind
 from simulator.run import run_scenario
-from simulator.stories.stories import BASE
+from simulator.scenarios.scenarios import BASE
 from simulator.world import World
 
 from quorate.model.base import replace

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from simulator.options import Options
-from simulator.stories.scripts import coordinator
+from simulator.scenarios.scripts import coordinator
 from simulator.world import World
 
 from quorate.model.membership import MemberRecord

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from simulator.options import Options
-from simulator.stories.scripts import leave
+from simulator.scenarios.scripts import leave
 from simulator.world import World
 
 from quorate.control.nodes.rebuild_member import member_older_problem

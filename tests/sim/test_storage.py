@@ -8,7 +8,7 @@ import pytest
 from simulator.options import Options
 from simulator.random_cluster import draw_with_storage, draw_with_witness
 from simulator.run import judge, replay_command, run
-from simulator.stories.storage_stories import STORAGE_SCENARIOS, StorageScenario
+from simulator.scenarios.storage_scenarios import STORAGE_SCENARIOS, StorageScenario
 from simulator.world import World
 
 from quorate.model import keys

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from simulator.stories import heartbeat_scripts
-from simulator.stories.stories import SCENARIOS, Scenario
+from simulator.scenarios import heartbeat_scripts
+from simulator.scenarios.scenarios import SCENARIOS, Scenario
 
 from quorate.model.base import replace
 

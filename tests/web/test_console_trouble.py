@@ -10,11 +10,11 @@ from pathlib import Path
 
 import httpx2
 import pytest
+from fakes.worker_memory import MemoryWorker
 from in_memory.bad_states import BAD_STATES, LOG
 from in_memory.commands_run import make_resource
 from in_memory.console_browser import OWN, PASSWORD, Browser, browser
 from loop_clock import leap
-from twins.worker_memory import MemoryWorker
 
 from quorate.model import keys
 from quorate.model.common_properties import CLASSES

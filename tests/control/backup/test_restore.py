@@ -10,9 +10,9 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
+from fakes.store_memory import Fault
 from in_memory.commands_run import make_group, make_resource, problems_of, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
-from twins.store_memory import Fault
 
 from quorate.control.backup.backup import take_backup
 from quorate.control.backup.restore import restore

@@ -6,9 +6,9 @@ from collections.abc import Callable
 from functools import partial
 
 import pytest
+from fakes.store_memory import Fault
 from in_memory.commands_run import Command, make_group, make_resource, problems_of, properties_of, run
 from in_memory.node_in_memory import NodeInMemory
-from twins.store_memory import Fault
 
 from quorate.control.execution import executor
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
+from fakes.store_engine import MAX_REQUEST_BYTES, MAX_TXN_OPS
 from in_memory.small_views import Cluster
-from twins.store_engine import MAX_REQUEST_BYTES, MAX_TXN_OPS
 
 from quorate.control.nodes.properties import weight_problems
 from quorate.core.authority import purposes

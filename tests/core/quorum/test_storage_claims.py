@@ -11,7 +11,7 @@ from collections.abc import Coroutine
 from typing import Any, TypeVar
 
 import pytest
-from twins.quorum_storage_memory import MemoryControl, MemoryStorage
+from fakes.quorum_storage_memory import MemoryControl, MemoryStorage
 
 from quorate.core.authority.messages import Heard, Peer
 from quorate.core.authority.timings import DEFAULT, FAST

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from twins.store_memory import MemoryClient, MemoryStore
+from fakes.store_memory import MemoryClient, MemoryStore
 
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.core.authority.membership import Membership

@@ -16,10 +16,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import get_args
 
-from twins.alerts_memory import MemoryAlertSender
-from twins.fencing_memory import MemoryAgents
-from twins.store_memory import MemoryClient, MemoryStore
-from twins.worker_memory import MemoryWorker
+from fakes.alerts_memory import MemoryAlertSender
+from fakes.fencing_memory import MemoryAgents
+from fakes.store_memory import MemoryClient, MemoryStore
+from fakes.worker_memory import MemoryWorker
 
 from quorate.adapters import encryption, pki
 from quorate.certificates import parse_certificate

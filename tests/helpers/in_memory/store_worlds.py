@@ -9,8 +9,8 @@ from __future__ import annotations
 import asyncio
 from typing import Protocol
 
+from fakes.store_memory import Fault, MemoryStore
 from servers.tcp_proxy import TcpProxy
-from twins.store_memory import Fault, MemoryStore
 
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.ports.store import Store

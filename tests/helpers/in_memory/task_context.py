@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 
 import pytest
-from twins.store_memory import MemoryStore
+from fakes.store_memory import MemoryStore
 
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.core.authority.membership import Membership

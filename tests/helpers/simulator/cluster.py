@@ -9,8 +9,8 @@ import itertools
 from collections.abc import Sequence
 from functools import partial
 
-from twins.quorum_storage_memory import MemoryStorage
-from twins.store_engine import MemoryEngine
+from fakes.quorum_storage_memory import MemoryStorage
+from fakes.store_engine import MemoryEngine
 
 from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.quarantine import quarantine_of

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from twins.store_engine import MemoryEngine
+from fakes.store_engine import MemoryEngine
 
 from quorate.core.authority.messages import Report
 from quorate.core.quorum.member_rollback import LogAhead, OlderLog, StartLater, decide_start, reason_to_stop

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 
-from twins.quorum_storage_memory import MemoryStorage
-from twins.store_engine import MemoryEngine
+from fakes.quorum_storage_memory import MemoryStorage
+from fakes.store_engine import MemoryEngine
 
 from simulator.channel import Channel
 from simulator.checkers import Checker

@@ -8,7 +8,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from twins.store_engine import MemoryEngine
+from fakes.store_engine import MemoryEngine
 
 from quorate.core.authority.messages import Order, Renewal, Report, SuspendLimits
 from quorate.core.authority.step_context import (

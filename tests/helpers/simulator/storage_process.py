@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Coroutine
 from typing import Any, TypeVar
 
-from twins.quorum_storage_memory import MemoryControl, MemoryStorage
+from fakes.quorum_storage_memory import MemoryControl, MemoryStorage
 
 from quorate.core.quorum.storage_claims import (
     ClaimStatus,

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from itertools import accumulate
 from typing import Protocol
 
-from twins.store_engine import MemoryEngine
+from fakes.store_engine import MemoryEngine
 
 from quorate.model import keys
 from quorate.model.base import decode

@@ -8,10 +8,10 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
+from fakes.store_memory import Call, Fault
 from in_memory.commands_run import make_group, make_resource, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_memory.task_context import GivenContext
-from twins.store_memory import Call, Fault
 
 from quorate.control.cluster.quorum import set_quorum
 from quorate.control.groups import group as groups

@@ -8,9 +8,9 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from fakes.store_memory import Fault
 from in_memory.node_context import SmallNode
 from in_memory.task_context import REPORT
-from twins.store_memory import Fault
 
 from quorate.core.authority.messages import Heard, Peer
 from quorate.model import keys

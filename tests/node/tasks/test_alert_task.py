@@ -6,11 +6,11 @@ import asyncio
 from collections.abc import Mapping
 from pathlib import Path
 
+from fakes.alerts_memory import MemoryAlertSender
 from in_memory.commands_run import refused, run
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_memory.task_context import GivenContext
 from loop_clock import leap
-from twins.alerts_memory import MemoryAlertSender
 
 from quorate.client.connection import RESPONSE_TIMEOUT_S
 from quorate.control.cluster.alert_receivers import (

@@ -9,9 +9,9 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 
 import pytest
+from fakes.fencing_memory import MemoryAgents
+from fakes.store_memory import Fault, MemoryClient, MemoryStore
 from in_memory.task_context import GivenContext, logged
-from twins.fencing_memory import MemoryAgents
-from twins.store_memory import Fault, MemoryClient, MemoryStore
 
 from quorate.adapters.encryption import Keyring, new_key
 from quorate.core.authority.messages import Heard, Peer

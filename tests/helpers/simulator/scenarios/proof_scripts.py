@@ -8,7 +8,7 @@ from quorate.model.nodes import ClusterSpec
 from quorate.model.records import Put
 from quorate.model.resources.workload import GroupIntent, Move
 from simulator.machine import ProcessName
-from simulator.stories.scripts import confirm, coordinator, isolate
+from simulator.scenarios.scripts import confirm, coordinator, isolate
 from simulator.world import World
 
 STOPPABLE: tuple[ProcessName, ...] = ("sentinel", "service", "host")

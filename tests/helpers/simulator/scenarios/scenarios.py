@@ -14,7 +14,7 @@ from quorate.model.base import LocalValue, replace
 from simulator.broken_rules.rules import BrokenRule
 from simulator.options import Chaos, Fault, Options
 from simulator.run import Result, run_scenario
-from simulator.stories import heartbeat_scripts, proof_scripts, scripts, store_scripts
+from simulator.scenarios import heartbeat_scripts, proof_scripts, scripts, store_scripts
 from simulator.world import World
 
 Script = Callable[[World], None]

@@ -6,7 +6,7 @@ scripts check with assertions what the end of a run does not show.
 
 from __future__ import annotations
 
-from simulator.stories.scripts import coordinator
+from simulator.scenarios.scripts import coordinator
 from simulator.world import World
 
 

@@ -14,7 +14,7 @@ from quorate.core.authority.timings import FAST
 from quorate.model.base import LocalValue, replace
 from simulator.options import Options, recovery_bound_s
 from simulator.run import Result, run_scenario
-from simulator.stories.scripts import cut, leave
+from simulator.scenarios.scripts import cut, leave
 from simulator.world import World
 
 EXTRA_S = 1.0

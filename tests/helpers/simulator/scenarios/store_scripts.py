@@ -8,7 +8,7 @@ from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.membership import MemberRecord
 from quorate.model.records import Put, Write
-from simulator.stories.scripts import coordinator, cut, deaf_channel, isolate
+from simulator.scenarios.scripts import coordinator, cut, deaf_channel, isolate
 from simulator.world import World
 
 

@@ -14,10 +14,10 @@ from collections import deque
 from collections.abc import AsyncGenerator, Callable, Sequence
 from enum import Enum
 
+from fakes.store_engine import MemoryEngine
 from quorate.model.base import LocalValue
 from quorate.model.records import CommitResult, Guard, Position, Put, StoreSnapshot, WatchBatch, Write
 from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreError, StoreUnavailable
-from twins.store_engine import MemoryEngine
 
 __all__ = ["Call", "Fault", "MemoryClient", "MemoryEngine", "MemoryStore", "Script"]
 
