@@ -13,7 +13,7 @@ import time
 from collections.abc import Sequence
 
 from figures import exit_status, report, sized
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, decode, encode, replace
 from quorate.model.membership import CoordinatorRecord, MemberRecord

@@ -15,7 +15,7 @@ from figures import exit_status, report
 from placement_speed import GROUPS, NODES, World
 from quorate.control.execution.read_context import run_in_thread
 from quorate.control.queries.status import cluster_status
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.nodes import ClusterSpec

@@ -20,7 +20,7 @@ from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.queries import forecast as foreseeing
 from quorate.control.queries.explain import explain_node_view, explain_resource_view
 from quorate.control.queries.status import cluster_status
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Refused

@@ -20,7 +20,7 @@ from quorate.api.listeners.identity import TlsPaths
 from quorate.api.listeners.server import ApiServer
 from quorate.api.routes import ROUTES
 from quorate.control.nodes.pause_drain_stop import unrecorded_stop_response
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.files.mounts import Mount
 from quorate.model import keys
 from quorate.model.base import replace

@@ -13,8 +13,8 @@ from in_memory.command_line import CommandLine
 
 from quorate.api.routes import ROUTES
 from quorate.control.execution import wait
-from quorate.core.clones import working_nodes
 from quorate.core.forecast.simulate_owner import has_nothing_to_do, simulate_assignment
+from quorate.core.view.clones import working_nodes
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import count, pairwise
 
-from quorate.core.alerts import (
+from quorate.core.alerts.cluster_alerts import (
     HOLD_S,
     MAX_TRIES,
     RESOLVE_AFTER_S,
@@ -14,7 +14,7 @@ from quorate.core.alerts import (
     with_result,
 )
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.base import replace
 from quorate.model.drills import Drill

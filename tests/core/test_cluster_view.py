@@ -6,7 +6,7 @@ import pickle
 
 import pytest
 
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.records import Position, WatchEvent
 

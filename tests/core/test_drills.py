@@ -5,7 +5,6 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.decision_time import DecisionTime
 from quorate.core.drills import (
     DRILL_TIMEOUT_S,
     DrillOutcome,
@@ -17,6 +16,7 @@ from quorate.core.drills import (
     with_result,
 )
 from quorate.core.incidents.interruptions import EndedInterruption
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.availability import Interruption
 from quorate.model.base import replace

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from quorate.core.group_data import write_key
-from quorate.core.program_locks import ProgramLocks
+from quorate.core.programs.group_data import write_key
+from quorate.core.programs.program_locks import ProgramLocks
 from quorate.model.problems import Problem
 from quorate.model.resources.group_data import MAX_KEYS, MAX_VALUE_BYTES, GroupData
 

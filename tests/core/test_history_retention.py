@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from quorate.core.backup_schedule import RETRY_S, backup_status_problems, is_due, schedule_problems
-from quorate.core.history_retention import DAY_S, HistoryRef, records_to_delete, tokens_to_delete
+from quorate.core.housekeeping.backup_schedule import RETRY_S, backup_status_problems, is_due, schedule_problems
+from quorate.core.housekeeping.history_retention import DAY_S, HistoryRef, records_to_delete, tokens_to_delete
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.base import replace
 from quorate.model.change_id import change_id_time_s, create_change_id

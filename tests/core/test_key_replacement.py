@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from hypothesis import given, strategies
 
-from quorate.core.key_rotation import key_holders, next_state
+from quorate.core.housekeeping.key_rotation import key_holders, next_state
 from quorate.model.shared_keys import KEY_STEPS, KeyRotation, KeyStatus, next_rotation
 
 UP = (1, 2, 3)

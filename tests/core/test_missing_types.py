@@ -5,11 +5,11 @@ from __future__ import annotations
 from in_memory.small_views import Cluster
 
 from quorate.control.queries.resource_types import version_problems
-from quorate.core.decision_time import DecisionTime
+from quorate.core.eligibility.missing_types import missing_type
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.resource import explain_resource
-from quorate.core.missing_types import missing_type
 from quorate.core.placement.choose import rank_nodes
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.type_reports import TypesStatus

@@ -12,9 +12,9 @@ from quorate.core.authority.messages import Heard, Peer
 from quorate.core.authority.step_context import with_lease_times
 from quorate.core.authority.timings import DEFAULT, WIDE, Timings
 from quorate.core.incidents.lapses import REPORT_DELAY_S, LapseTracker, interrupted_s
-from quorate.core.member_timings import is_profile_settled, must_restart
-from quorate.core.suspend_limits import suspend_obstacle, update_suspended
-from quorate.core.timing_advice import lease_advice, takeover_bound_s
+from quorate.core.timings.member_timings import is_profile_settled, must_restart
+from quorate.core.timings.suspend_limits import suspend_obstacle, update_suspended
+from quorate.core.timings.timing_advice import lease_advice, takeover_bound_s
 from quorate.model import keys
 from quorate.model.lapses import PAUSES_KEPT_S, LapsesStatus
 from quorate.model.nodes import ClusterSpec, NodeSpec, ProfileName

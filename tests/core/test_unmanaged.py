@@ -6,7 +6,7 @@ import pytest
 from in_memory.small_views import Cluster
 
 from quorate.control.queries.blocked import unmanaged_problems
-from quorate.core.unmanaged import LeaseState, unmanaged_obstacle, vm_action
+from quorate.core.group_run.unmanaged import LeaseState, unmanaged_obstacle, vm_action
 from quorate.model import keys
 from quorate.model.resources.unmanaged import ServersStatus, UnmanagedServer
 from quorate.model.versions import OWN_SOFTWARE

@@ -17,13 +17,13 @@ from quorate.control.groups import group_sets, maintenance
 from quorate.control.groups import move as moving
 from quorate.control.groups import resource as resources
 from quorate.control.nodes import pause_drain_stop as nodes
-from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.group import explain_group
 from quorate.core.failover.decide import decide
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import format_reason, node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.checks import CheckReport, CheckSpec

@@ -20,11 +20,11 @@ from quorate.control.queries.explain import explain_group_view, explain_node_vie
 from quorate.control.queries.incidents import list_incidents, show_incident
 from quorate.control.queries.stale_data import store_outage_problem
 from quorate.control.queries.status import cluster_status
-from quorate.core.alerts import AlertTracker, due_messages, with_result
-from quorate.core.cluster_view import ClusterView
+from quorate.core.alerts.cluster_alerts import AlertTracker, due_messages, with_result
 from quorate.core.incidents.recorder import IncidentRecorder
 from quorate.core.membership.node_deletion import node_deletion_writes
 from quorate.core.replication.replica import ReplicaState
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import Value, replace

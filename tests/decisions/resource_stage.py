@@ -12,7 +12,7 @@ from typing import Any, ClassVar
 from decisions.replay import Stage, Verb
 from decisions.written_fields import seconds, written_fields
 from quorate.core.group_run import BringOnline, Command, ForceOffline, GroupRun, TakeOffline, UpdateSpec
-from quorate.core.reasons import reason_sentence
+from quorate.core.view.reasons import reason_sentence
 from quorate.model.base import replace
 from quorate.model.common_properties import RESOURCE
 from quorate.model.resources.dependency import parse_dependency

@@ -9,10 +9,10 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Collection, Iterable, Iterator
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.replication.replica import ReplicaState
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.membership import CoordinatorRecord, MemberRecord

@@ -18,7 +18,7 @@ from functools import cache
 from typing import Final, NamedTuple
 from zoneinfo import ZoneInfo
 
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
 
 SLACK_S: Final = 2.5

@@ -38,7 +38,7 @@ from quorate.control.events.event import ClusterEvent
 from quorate.control.events.stream import EventBus
 from quorate.control.execution.access import local_caller
 from quorate.control.execution.secret_values import decrypt_secrets
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.files.mounts import mount_of
 from quorate.importers.keepalived import import_keepalived
 from quorate.importers.pacemaker import import_pacemaker

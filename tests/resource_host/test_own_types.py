@@ -16,7 +16,7 @@ from real_nodes.host_under_test import HostUnderTest
 from real_nodes.under_watch import until
 
 from quorate.control.queries.resource_types import show_type
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.problems import Refused
 from quorate.node.service.resource_types import InstalledTypes

@@ -9,7 +9,7 @@ from simulator.options import Options
 from simulator.run import judge
 from simulator.world import World
 
-from quorate.core import check_evaluator
+from quorate.core.eligibility import check_evaluator
 from quorate.core.failover import failed_check
 from quorate.model.checks import CheckState
 

@@ -13,7 +13,7 @@ from quorate.control.nodes.rebuild_member import member_older_problem
 from quorate.control.queries.stale_data import STALE_AFTER_S
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.timings import DEFAULT, WIDE, Timings
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem
 
 

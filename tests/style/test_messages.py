@@ -16,7 +16,7 @@ from typing import get_args
 
 import pytest
 
-from quorate.core.reasons import reason_sentence
+from quorate.core.view.reasons import reason_sentence
 from quorate.model.membership import Proof
 from quorate.model.messages.catalogue import AREAS, EVENTS, REASONS, STATUSES, http_status, message
 from quorate.model.messages.events import EVENTS as ALL_EVENTS

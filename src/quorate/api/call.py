@@ -27,7 +27,7 @@ from quorate.control.execution.read_context import ReadContext, run_in_thread
 from quorate.control.execution.steady_start import wait_for_new_checks, wait_until_steady
 from quorate.control.execution.wait import Condition, Outcome, wait_for
 from quorate.control.execution.worker_context import worker_of
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused, error, quoted

@@ -12,9 +12,6 @@ from quorate.control.execution.group_state import is_in_desired_state
 from quorate.control.execution.lookup import parse_uint
 from quorate.control.groups.replicas import replica_request_problem, requested_node
 from quorate.control.queries.explain import decision_time_now
-from quorate.core.clones import is_clone_instance
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import MAX_CLOCK_SKEW_S
 from quorate.core.drills import drill_sentence
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.remedies import steps_before_vote_removal, steps_to_accept_group
@@ -23,7 +20,10 @@ from quorate.core.membership.eviction_steps import unmovable_groups, vote_obstac
 from quorate.core.membership.versions import software_of
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import format_reason, node_name
+from quorate.core.view.clones import is_clone_instance
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import MAX_CLOCK_SKEW_S
+from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.messages.message import with_kind
 from quorate.model.problems import Problem, error, limited_problems, warning

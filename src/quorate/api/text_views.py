@@ -12,7 +12,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.control.execution.pagination import MAX_PAGE_SIZE
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value
 from quorate.model.problems import Refused, error, quoted
 

@@ -19,7 +19,7 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.executor import PreviewOnly
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.queries.forecast import preview_of
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, encode, encode_all_fields, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused

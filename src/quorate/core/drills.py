@@ -9,8 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import MAX_CLOCK_SKEW_S, DecisionTime
 from quorate.core.fencing.targets import fence_levels
 from quorate.core.forecast.losses import predict_loss
 from quorate.core.forecast.simulate import predict
@@ -19,7 +17,9 @@ from quorate.core.membership.quarantine import is_near_quarantine
 from quorate.core.membership.versions import software_of
 from quorate.core.placement.state import node_obstacle
 from quorate.core.quorum.votes import majority_of
-from quorate.core.reasons import format_reason, node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import MAX_CLOCK_SKEW_S, DecisionTime
+from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.availability import NOT_COUNTED
 from quorate.model.base import LocalValue, encode, replace

@@ -152,7 +152,7 @@ class ClusterSpec(Value, frozen=True, kw_only=True):
     profile: ProfileName = "default"
     settled_profile: str = ""
     """The previous `profile`, until all etcd members have adopted the new one. Then both are equal
-    (`core.member_timings`)."""
+    (`core.timings.member_timings`)."""
     lease_ms: int = 0
     networks: dict[str, str] = {}
     """The subnet of each network between the nodes, by name. Every node must have an address in every subnet."""

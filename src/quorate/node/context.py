@@ -17,8 +17,8 @@ from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.messages import Member
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Heard, Report
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import networks_without_heartbeats, timings_of
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.node.config.identity import Identity, SavedCluster

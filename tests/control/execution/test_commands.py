@@ -20,8 +20,8 @@ from quorate.control.groups.move import move_group
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.queries.objects import show_group, show_node, show_resource
 from quorate.control.queries.status import cluster_status
-from quorate.core.cluster_view import ClusterView
 from quorate.core.placement.choose import rank_nodes
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord

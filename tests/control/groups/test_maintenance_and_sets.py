@@ -14,7 +14,7 @@ from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets, maintenance
 from quorate.control.groups import move as moving
 from quorate.control.queries.status import cluster_status
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value
 from quorate.schema.group_sets import ALL_GROUPS, GroupDependencyRequest, GroupSetRequest
 from quorate.schema.groups import MaintenanceRequest, MoveRequest

@@ -17,8 +17,8 @@ from quorate.control.nodes import evict as evicting
 from quorate.control.nodes.confirm_off import confirm_off
 from quorate.control.queries.objects import show_group, show_node
 from quorate.control.queries.status import cluster_status
-from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.required_proof import missing_proof
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.membership import MemberRecord
 from quorate.model.resources.properties import PropertyValue

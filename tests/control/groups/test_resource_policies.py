@@ -21,8 +21,8 @@ from quorate.control.groups.move import move_group
 from quorate.control.queries.explain import explain_group_view
 from quorate.control.queries.objects import show_group, show_resource
 from quorate.control.queries.status import cluster_status
-from quorate.core.cluster_view import ClusterView
 from quorate.core.group_run import BringOnline, ForceOffline, GroupRun
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.formatting import times

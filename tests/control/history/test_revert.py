@@ -23,7 +23,7 @@ from quorate.control.groups.move_resource import move_to_group
 from quorate.control.history.past_changes import read_history, show_change, show_difference
 from quorate.control.history.revert import revert_change
 from quorate.control.nodes import properties as node_properties
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import CorruptData, replace
 from quorate.model.history import MAX_PLAIN_BYTES, Edit, HistoryFloor, PastValues, pack, unpack

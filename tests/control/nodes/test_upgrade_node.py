@@ -12,8 +12,8 @@ from quorate.control.nodes.operations import list_operations
 from quorate.control.nodes.pause_drain_stop import resume_node
 from quorate.control.nodes.upgrade_node import until_node_upgraded, upgrade_node
 from quorate.control.queries.status import cluster_status
-from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.upgrade_order import next_upgrade, pending_upgrade
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import MemberRecord

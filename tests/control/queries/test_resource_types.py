@@ -8,7 +8,7 @@ import pytest
 
 from quorate.control.execution.names import type_problem
 from quorate.control.queries.resource_types import list_types, show_type
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Refused
 from quorate.node.service.resource_types import InstalledTypes
 from quorate.resources.loading.custom_types import types_directory

@@ -14,7 +14,7 @@ from quorate.control.queries.cluster_metrics import cluster_metrics
 from quorate.control.queries.explain import explain_group_view, explain_node_view
 from quorate.control.queries.objects import list_resources
 from quorate.control.queries.status import cluster_status
-from quorate.core.suspend_limits import update_suspended
+from quorate.core.timings.suspend_limits import update_suspended
 from quorate.model import keys
 from quorate.model.base import replace
 

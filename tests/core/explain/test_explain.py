@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from in_memory.small_views import Cluster
 
-from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.group import Explanation, explain_group
-from quorate.core.reasons import format_reason
+from quorate.core.view.decision_time import DecisionTime
+from quorate.core.view.reasons import format_reason
 from quorate.model.resources.workload import Move, Reason
 
 START = "start node n3 on its machine: systemctl start quorate"

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from in_memory.small_views import Cluster
 
-from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.group import Explanation, explain_group
 from quorate.core.explain.node import NodeExplanation, explain_node
 from quorate.core.explain.resource import ResourceExplanation, explain_resource
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.maintenance import Maintenance
 from quorate.model.nodes import ClusterSpec

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from in_memory.small_views import Cluster
 
-from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.node import explain_node
 from quorate.core.explain.remedies import steps_to_accept_group, steps_to_bring_node_up
 from quorate.core.network.blocked_heartbeats import BlockedPairTimers
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.maintenance import Maintenance
 from quorate.model.membership import JoinRequest, NodeFailures

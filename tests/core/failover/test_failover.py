@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.batch import decide_batch
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import JoinRequest

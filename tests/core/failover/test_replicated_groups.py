@@ -27,10 +27,10 @@ from quorate.core.forecast.simulate import predict
 from quorate.core.group_run.probation import on_probation
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import format_reason
 from quorate.core.replication.adoption import Adopt
 from quorate.core.replication.durability import ActiveSetting, UseSetting
 from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, ReplicaState, Seal
+from quorate.core.view.reasons import format_reason
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.nodes import ClusterSpec, NodeSpec

@@ -5,12 +5,12 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.batch import decide_batch
 from quorate.core.failover.cold_start import forming_record
 from quorate.core.failover.decision import NO_CHANGE
 from quorate.core.failover.failback import in_window
 from quorate.core.network.blocked_heartbeats import BlockedPairTimers
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.maintenance import Maintenance
 from quorate.model.membership import FormingRecord, JoinRequest, MemberRecord

@@ -5,7 +5,6 @@ from __future__ import annotations
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.group import explain_group
 from quorate.core.fencing.available_proof import nodes_without_automatic_proof
 from quorate.core.fencing.required_proof import (
@@ -16,6 +15,7 @@ from quorate.core.fencing.required_proof import (
     required_level,
 )
 from quorate.core.fencing.targets import FenceTarget, fence_targets, fencing_transaction, is_still_target
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.fencing import FenceDevice

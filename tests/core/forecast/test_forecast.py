@@ -24,11 +24,11 @@ from in_memory.drawn_worlds import (
 )
 from in_memory.small_views import Cluster
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.forecast.losses import predict_loss
 from quorate.core.forecast.no_failover_target import find_groups_without_target
 from quorate.core.forecast.simulate import Prediction, predict, predict_baseline
 from quorate.core.forecast.simulate_owner import simulate_assignment
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.maintenance import Maintenance

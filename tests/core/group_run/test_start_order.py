@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 from in_memory.small_views import Cluster
 
-from quorate.core.decision_time import FutureTimes
 from quorate.core.group_run.start_order import StartOrder, StartWait
+from quorate.core.view.decision_time import FutureTimes
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import ClusterSpec

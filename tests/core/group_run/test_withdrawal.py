@@ -7,9 +7,9 @@ from typing import Any, Literal
 import pytest
 
 from decisions.group_stage import GroupStage
-from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.group import explain_group
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.health_check import CheckResult

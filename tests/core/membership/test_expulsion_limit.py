@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from in_memory.small_views import Cluster
 
-from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.group import explain_group
 from quorate.core.fencing.targets import fence_targets
 from quorate.core.membership.expulsion_limit import expulsion_budget, left
 from quorate.core.membership.quarantine import SharedOutageTracker, failure_count_transaction
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.fencing import FenceDevice
 from quorate.model.membership import Attestation, JoinRequest, MemberRecord, NodeFailures, Proof, SuspicionRecord

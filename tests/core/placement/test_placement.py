@@ -8,11 +8,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 from in_memory.small_views import Cluster
 
-from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.group import explain_group
 from quorate.core.placement.choose import Placement, rank_nodes
 from quorate.core.placement.ranking import PlacementMode
-from quorate.core.reasons import format_reason
+from quorate.core.view.decision_time import DecisionTime
+from quorate.core.view.reasons import format_reason
 from quorate.model.messages.reasons import REASONS
 
 

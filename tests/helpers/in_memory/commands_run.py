@@ -13,7 +13,7 @@ from quorate.control.execution.executor import execute, new_change_context
 from quorate.control.groups.group import create_group
 from quorate.control.groups.resource_definition import create_resource
 from quorate.control.queries.properties import bulk_properties, list_properties
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value
 from quorate.model.problems import Problem, Refused
 from quorate.schema.groups import NewGroup

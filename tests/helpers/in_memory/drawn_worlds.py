@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from hypothesis import strategies as st
 from in_memory.small_views import Cluster
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace
 from quorate.model.membership import MemberRecord

@@ -29,8 +29,8 @@ from quorate.control.execution.read_context import format_rfc3339
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.core.authority.messages import Report
 from quorate.core.authority.timings import FAST, Timings
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.paths import PathState
+from quorate.core.view.cluster_view import ClusterView
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decide import decide
 from quorate.core.failover.decision import Decision, DecisionResult
 from quorate.core.placement.state import PlacementState
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.membership import CoordinatorRecord, MemberRecord

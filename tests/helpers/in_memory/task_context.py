@@ -13,7 +13,7 @@ from quorate.adapters.etcd.client import EtcdClient
 from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Heard, Report
 from quorate.core.authority.timings import FAST
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths

@@ -12,8 +12,8 @@ from functools import partial
 from fakes.quorum_storage_memory import MemoryStorage
 from fakes.store_engine import MemoryEngine
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.quarantine import quarantine_of
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.membership import MemberRecord

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.core.check_evaluator import CheckEvaluator
+from quorate.core.eligibility.check_evaluator import CheckEvaluator
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.checks import CheckSpec

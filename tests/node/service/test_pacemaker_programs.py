@@ -12,7 +12,7 @@ from in_memory.commands_run import make_group, make_resource
 from in_memory.node_in_memory import NodeInMemory, faces_world
 from in_memory.task_context import GivenContext
 
-from quorate.core.program_locks import ProgramLocks
+from quorate.core.programs.program_locks import ProgramLocks
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.resources.replication import ReplicaStatus

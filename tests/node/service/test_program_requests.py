@@ -15,8 +15,8 @@ from in_memory.task_context import GivenContext
 
 from quorate.control.cluster.quorum import set_quorum
 from quorate.control.groups import group as groups
-from quorate.core.cluster_view import ClusterView
-from quorate.core.program_locks import MAX_LOCKS, ProgramLocks
+from quorate.core.programs.program_locks import MAX_LOCKS, ProgramLocks
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.node.service.program_requests import ProgramRequests
 from quorate.schema.quorum import QuorumRequest

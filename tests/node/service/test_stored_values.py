@@ -16,7 +16,7 @@ from quorate.control.groups import checkpoints
 from quorate.control.groups.group import delete_group
 from quorate.control.groups.resource import delete_resource
 from quorate.control.queries.job_runs import list_job_runs
-from quorate.core.program_locks import ProgramLocks
+from quorate.core.programs.program_locks import ProgramLocks
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.resources.group_data import MAX_VALUE_BYTES

@@ -11,8 +11,8 @@ import pytest
 from in_memory.node_context import SmallNode
 
 from quorate.control.queries.networks import view_networks
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import discover
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.records import Put

@@ -21,7 +21,7 @@ from quorate.control.cluster.alert_receivers import (
     list_alerts,
     show_receiver,
 )
-from quorate.core.alerts import HOLD_S
+from quorate.core.alerts.cluster_alerts import HOLD_S
 from quorate.model import keys
 from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.problems import Problem, error

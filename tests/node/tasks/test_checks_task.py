@@ -11,7 +11,7 @@ from in_memory.node_in_memory import faces_world
 from in_memory.task_context import GivenContext
 
 from decisions.small_cluster import SmallCluster
-from quorate.core.check_evaluator import CheckEvaluator
+from quorate.core.eligibility.check_evaluator import CheckEvaluator
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.checks import CheckReport, CheckSpec

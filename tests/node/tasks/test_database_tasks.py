@@ -23,7 +23,7 @@ from quorate.control.cluster.properties import change_cluster
 from quorate.control.execution.pagination import WHOLE_LIST
 from quorate.control.history.past_changes import list_history, show_difference
 from quorate.control.queries.status import cluster_status
-from quorate.core.history_retention import DAY_S
+from quorate.core.housekeeping.history_retention import DAY_S
 from quorate.model import keys
 from quorate.model.backup.archive import BackupArchive, BackupEntry
 from quorate.model.base import replace

@@ -17,8 +17,8 @@ from quorate.adapters.encryption import Keyring, new_key
 from quorate.core.authority.messages import Heard, Peer
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.authority.timings import DEFAULT
-from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.targets import FenceTarget, fence_levels, fence_targets, wait_before_fencing_s
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace
 from quorate.model.fencing import FenceDevice, FenceHistory

@@ -19,7 +19,7 @@ from quorate.control.backup.backup import build_archive
 from quorate.control.cluster.alert_receivers import change_receiver, create_receiver
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.messages import Heard, Peer
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, error

@@ -19,7 +19,7 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.lookup import find_group, find_resource
 from quorate.control.execution.wait import Condition, all_of
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, replace
 from quorate.model.formatting import pluralize
 from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error, quoted

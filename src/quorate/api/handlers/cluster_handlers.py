@@ -16,8 +16,8 @@ from quorate.control.execution.read_context import as_of, copy_context
 from quorate.control.groups import checkpoints, dependency_changes
 from quorate.control.queries import availability, incidents, properties, quorum
 from quorate.control.queries.stale_data import stale_data_problem
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.common_properties import find_common
 from quorate.model.common_properties.cluster import ADDRESS, CLUSTER_PROPERTIES

@@ -25,7 +25,7 @@ from quorate.control.execution.executor import TemporarilyRefused, with_spec_ord
 from quorate.control.execution.lookup import find_resource
 from quorate.control.execution.read_context import as_of, copy_context, not_formed_error
 from quorate.control.groups.already_running import RunningOn
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error

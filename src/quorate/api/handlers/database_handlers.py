@@ -6,8 +6,8 @@ import msgspec
 
 from quorate.api.call import Call
 from quorate.control.groups.adoption import data_lineage, database_of
-from quorate.core.reasons import node_name
-from quorate.core.unmanaged import unmanaged_server_errors
+from quorate.core.group_run.unmanaged import unmanaged_server_errors
+from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.problems import Refused, error
 from quorate.model.resources.database_jobs import DATA_DIRECTORY, JOB_VERB, DatabaseJob, DatabaseJobRequest, with_group

@@ -5,8 +5,8 @@ from __future__ import annotations
 from quorate.api.call import Call
 from quorate.control.local_time import decision_time_at
 from quorate.control.nodes import drills
-from quorate.core.cluster_view import ClusterView
 from quorate.core.drills import drill_violations
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.drills import Drill
 from quorate.model.problems import Problem, Refused
 from quorate.schema.changes import ChangeResponse

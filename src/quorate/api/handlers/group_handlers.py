@@ -25,7 +25,7 @@ from quorate.control.groups.resource_maintenance import set_resource_maintenance
 from quorate.control.groups.start_on_node import start_group_on
 from quorate.control.history import set_properties as several
 from quorate.control.queries import resource_types
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning

@@ -12,7 +12,7 @@ from quorate.control.execution.wait import wait_for
 from quorate.control.nodes import join as enrolment
 from quorate.control.nodes import join_tokens as tokens
 from quorate.control.nodes import join_witness as witnesses
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.enrolment import EnrolmentRequest, EnrolmentResponse
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.member_log import MemberLog

@@ -15,8 +15,8 @@ from quorate.control.nodes import evict as evicting
 from quorate.control.nodes import fence_node as fencing
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.queries import paths as path_views
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.base import CorruptData, decode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Refused

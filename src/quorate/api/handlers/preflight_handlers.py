@@ -13,7 +13,7 @@ from quorate.control.groups.replicated_disks import disks_by_device
 from quorate.control.groups.value_preflight import preflight_problems, preflight_values
 from quorate.control.queries import can_run as checks
 from quorate.core.placement.replicas import possible_nodes
-from quorate.core.reasons import node_name
+from quorate.core.view.reasons import node_name
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors

@@ -11,7 +11,7 @@ from quorate.control.cluster import sessions, users
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import MAX_ATTEMPTS, ChangeOutcomeUnknown, TemporarilyRefused, execute
 from quorate.control.execution.read_context import format_rfc3339
-from quorate.core.core_group import cluster_addresses
+from quorate.core.view.core_group import cluster_addresses
 from quorate.model.problems import Refused, error
 from quorate.model.sessions import LINK_TTL_S
 from quorate.model.users import UserCertificate

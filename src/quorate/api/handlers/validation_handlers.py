@@ -13,7 +13,7 @@ from quorate.api.handlers.node_handlers import list_paths
 from quorate.control.execution.read_context import run_in_thread
 from quorate.control.queries.paths import peers_up
 from quorate.control.queries.validation import joining_refusals, validation_report
-from quorate.core.reasons import node_name
+from quorate.core.view.reasons import node_name
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.nodes import NodeSpec
 from quorate.schema.probes import JoiningCheck, JoiningResponse, ProbePlan, SentProbes

@@ -15,8 +15,8 @@ from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import read_store
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys as db
 from quorate.model.backup.archive import BACKUP_FORMAT, BackupArchive, BackupEntry, BackupManifest, ScryptParameters
 from quorate.model.base import replace

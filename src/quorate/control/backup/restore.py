@@ -42,8 +42,8 @@ from quorate.control.execution.wait import until_group_offline as until_offline
 from quorate.control.execution.wait import wait_for
 from quorate.control.groups.group import stop_group
 from quorate.control.groups.writes import change_group_intent
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.backup.archive import Backup
 from quorate.model.backup.restore import RestoreItem, RestoreRequest, RestoreResult
 from quorate.model.base import CorruptData, replace

@@ -14,7 +14,7 @@ from quorate.control.backup.restore_selection import BackupContents
 from quorate.control.execution.context import Context
 from quorate.control.execution.executor import store_read_failure, with_damaged_revisions
 from quorate.control.execution.lookup import guard_intent
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.backup.checkpoint import Checkpoint, CheckpointState
 from quorate.model.base import encode, replace

@@ -25,9 +25,9 @@ from quorate.control.groups.dependencies import resource_cycle_problems
 from quorate.control.groups.group_sets import group_cycle_problems
 from quorate.control.groups.placement_warnings import time_zone_problems
 from quorate.control.groups.resource_definition import spec_problems, with_type_requirements
-from quorate.core.backup_schedule import schedule_problems
-from quorate.core.cluster_view import ClusterView
-from quorate.core.fault_domains import path_of
+from quorate.core.housekeeping.backup_schedule import schedule_problems
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.fault_domains import path_of
 from quorate.model import keys
 from quorate.model.backup.archive import Backup
 from quorate.model.backup.checkpoint import CHUNK_BYTES, MAX_CHECKPOINT_KIB, Checkpoint, CheckpointState

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from quorate.control.backup.restore_selection import RESTORED_NODE_PROPERTIES, BackupContents
 from quorate.control.execution.group_state import removed_label_problems
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, warning

@@ -25,8 +25,8 @@ from quorate.control.execution.node_values import with_node_names
 from quorate.control.groups.checkpoints import checkpoint_deletions, resource_data_deletions
 from quorate.control.groups.requirements import deletion_guards, deletion_problems
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.cluster_view import ClusterView
-from quorate.core.fault_domains import created_domains
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.fault_domains import created_domains
 from quorate.model import keys
 from quorate.model.alerts import AlertReceiver
 from quorate.model.backup.restore import RestoreItem

@@ -23,7 +23,7 @@ from typing import Any, Final
 
 from quorate.control.execution.lookup import find_node
 from quorate.control.groups.durability import NODE_LIST_PROPERTIES
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.alerts import AlertReceiver
 from quorate.model.backup.archive import Backup, BackupEntry

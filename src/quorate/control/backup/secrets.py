@@ -17,7 +17,7 @@ from quorate.control.execution.secret_values import (
     set_secret_command,
     without_secret_values,
 )
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import base
 from quorate.model import keys as store_keys
 from quorate.model.alerts import AlertReceiver

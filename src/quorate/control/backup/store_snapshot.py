@@ -7,8 +7,8 @@ backup archive. If any part of it is corrupt, the whole snapshot is rejected.
 from __future__ import annotations
 
 from quorate.control.execution.specs import spec_class_of, to_plain
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.backup.archive import Backup
 from quorate.model.base import CorruptData, Value, decode
 from quorate.model.history import Plain

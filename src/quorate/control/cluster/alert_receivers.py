@@ -1,6 +1,6 @@
 """Commands that create, change, delete, show and test alert receivers (decision 0195).
 
-Secret values are never shown. `core.alerts` decides what a receiver is sent.
+Secret values are never shown. `core.alerts.cluster_alerts` decides what a receiver is sent.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.names import name_problems, name_taken, unknown_input, unknown_name
 from quorate.control.execution.read_context import ReadContext, as_of, format_rfc3339
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
-from quorate.core.alerts import MAX_TRIES, covering_alerts
-from quorate.core.cluster_view import ClusterView
+from quorate.core.alerts.cluster_alerts import MAX_TRIES, covering_alerts
 from quorate.core.membership.versions import level_problems
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.alerts import INCIDENT, Alert, AlertMode, AlertReceiver, Delivery
 from quorate.model.base import replace

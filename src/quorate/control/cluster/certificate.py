@@ -14,8 +14,8 @@ from quorate.control.cluster.properties import cluster_record
 from quorate.control.cluster.replace_keys import key_rotation_outcome, newest_key_number
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, delete, no_change, put
 from quorate.control.execution.read_context import ReadContext, as_of, format_rfc3339, format_utc
-from quorate.core.cluster_view import ClusterView
-from quorate.core.core_group import cluster_addresses, cluster_dns_names
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.core_group import cluster_addresses, cluster_dns_names
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.cluster_certificate import BINDING, ClusterCertificate

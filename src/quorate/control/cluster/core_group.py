@@ -17,8 +17,8 @@ from quorate.control.groups.group import create_group, start_group
 from quorate.control.groups.resource import fail_resource
 from quorate.control.groups.resource_definition import change_resource, create_resource
 from quorate.control.groups.resource_maintenance import not_online_problems
-from quorate.core.cluster_view import ClusterView
-from quorate.core.core_group import cluster_address
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.core_group import cluster_address
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.model.resources.properties import PropertyValue

@@ -12,9 +12,9 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import name_problems, name_taken, unknown_name
 from quorate.control.execution.read_context import ReadContext
-from quorate.core.cluster_view import ClusterView
-from quorate.core.fault_domains import Domains, created_domains, domain_path, fault_domains, path_of
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.fault_domains import Domains, created_domains, domain_path, fault_domains, path_of
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.fault_domains import KINDS, FaultDomain, FaultDomainTree

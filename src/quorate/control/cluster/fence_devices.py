@@ -15,9 +15,9 @@ from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import name_problems, name_taken, unknown_name
 from quorate.control.execution.read_context import as_of
 from quorate.control.execution.secret_values import decrypt_secrets, with_secrets
-from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.targets import agent_parameters
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.fencing import (

@@ -10,9 +10,9 @@ from typing import Final
 
 from quorate.core.authority.heartbeat_intervals import LOCALITIES, Locality
 from quorate.core.authority.timings import PROFILES, effective_timings
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import heartbeat_settings_of
-from quorate.core.timing_advice import slowest_timings, takeover_bound_s
+from quorate.core.timings.timing_advice import slowest_timings, takeover_bound_s
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.nodes import ClusterSpec
 from quorate.model.problems import Problem, error, warning

@@ -12,8 +12,8 @@ from typing import Any
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
 from quorate.control.execution.lookup import find_interface, find_network
 from quorate.control.execution.names import name_problems, name_taken, rename_index_entry
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.network_state import network_status
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import INTERFACE, NETWORK, parse_common

@@ -9,11 +9,11 @@ from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.names import name_problems
 from quorate.control.groups.placement_warnings import cluster_placement_warnings, time_zone_problems
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.backup_schedule import schedule_problems
-from quorate.core.cluster_view import ClusterView
+from quorate.core.housekeeping.backup_schedule import schedule_problems
 from quorate.core.membership.expulsion_limit import expulsion_budget
 from quorate.core.membership.versions import functional_level, software_of
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import CLUSTER, fields_of, parse_common

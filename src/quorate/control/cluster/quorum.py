@@ -13,9 +13,9 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.disk_users import disk_in_use_problems
 from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import unknown_input
-from quorate.core.cluster_view import ClusterView
 from quorate.core.quorum.votes import LIGHT_VOTERS, has_majority
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.formatting import pluralize

@@ -12,8 +12,8 @@ from quorate.control.execution.names import name_taken, unknown_name
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.control.groups.resource_definition import spec_problems, with_type_requirements
-from quorate.core.cluster_view import ClusterView
-from quorate.core.missing_types import type_report
+from quorate.core.eligibility.missing_types import type_report
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.problems import Problem, Refused, Severity, error, has_errors, quoted, warning
 from quorate.model.records import guard

@@ -10,8 +10,8 @@ from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, put
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.core.authority.single_node_lease import SINGLE_NODE_LEASE_S
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_title
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_title
 from quorate.model import keys
 from quorate.model.nodes import EvictedNode
 from quorate.model.problems import Problem, Refused, error, warning

@@ -19,7 +19,7 @@ from quorate.control.execution.credentials import node_credential, valid_credent
 from quorate.control.execution.names import name_problems, unknown_input, unknown_name
 from quorate.control.execution.read_context import ReadContext, format_rfc3339
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, quoted, warning

@@ -11,8 +11,8 @@ from quorate.control.cluster.properties import cluster_record
 from quorate.control.execution.blocked_units import blocked_unit_warnings
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
 from quorate.control.execution.wait import Condition
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.formatting import pluralize

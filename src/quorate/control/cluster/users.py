@@ -23,8 +23,8 @@ from quorate.control.execution.change import (
 )
 from quorate.control.execution.names import name_problems, unknown_input, unknown_name
 from quorate.control.execution.read_context import ReadContext, api_addresses, format_rfc3339, format_utc
-from quorate.core.cluster_view import ClusterView
-from quorate.core.core_group import cluster_addresses
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.core_group import cluster_addresses
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.formatting import pluralize

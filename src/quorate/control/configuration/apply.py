@@ -32,7 +32,7 @@ from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.specs import cached_plain_spec, cached_spec, object_change, spec_class_of
 from quorate.control.groups.resource_definition import validate_with_type
 from quorate.control.nodes import properties as node_properties
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.history import FieldChange, ObjectChange, Plain

@@ -17,7 +17,7 @@ from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.secret_values import add_missing_secret_names
 from quorate.control.execution.specs import cached_spec
 from quorate.control.groups.already_running import RunningOn
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import LocalValue, replace
 from quorate.model.checks import CheckSpec

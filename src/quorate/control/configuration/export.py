@@ -16,9 +16,9 @@ from quorate.control.execution.secret_values import SecretHolder, set_secret_com
 from quorate.control.groups.group_sets import provider_name
 from quorate.control.groups.resource_definition import type_defaults
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.cluster_view import ClusterView
-from quorate.core.core_group import cluster_address
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.core_group import cluster_address
+from quorate.core.view.reasons import node_name
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import Value, replace
 from quorate.model.common_properties import (

@@ -9,7 +9,7 @@ from quorate.control.configuration.commands import FileCommands, with_resets
 from quorate.control.configuration.export import resource_entry
 from quorate.control.execution.node_values import with_known_nodes, with_node_names
 from quorate.control.groups import checkpoints, resource_definition
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, replace
 from quorate.model.common_properties import RESOURCE

@@ -13,10 +13,10 @@ from quorate.control.events.describe_configuration import SpecEvents
 from quorate.control.events.describe_networks import NetworkEvents, affects_networks
 from quorate.control.events.event import ClusterEvent, EventData
 from quorate.control.execution.group_state import last_report
-from quorate.core.cluster_view import ClusterView
 from quorate.core.incidents.planned_moves import moves_sentence
 from quorate.core.membership.quarantine import failures_of, quarantine_of
-from quorate.core.reasons import cause_sentence, format_reason, node_name, proof_sentence
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import cause_sentence, format_reason, node_name, proof_sentence
 from quorate.model import keys
 from quorate.model.formatting import pluralize, readable
 from quorate.model.nodes import NodeIntent

@@ -11,7 +11,7 @@ from typing import Final
 
 from quorate.control.events.event import ClusterEvent
 from quorate.control.execution.specs import cached_spec, spec_class_of
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value
 from quorate.model.fault_domains import FaultDomainTree

@@ -9,9 +9,9 @@ from collections.abc import Iterator
 
 from quorate.control.events.event import ClusterEvent
 from quorate.control.execution.lookup import interface_name
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.network_state import NetworkStatus, network_statuses
-from quorate.core.reasons import node_title
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_title
 from quorate.model import keys
 from quorate.model.topology import InterfaceState, NetworkSpec, NetworkState
 

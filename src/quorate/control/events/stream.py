@@ -19,7 +19,7 @@ from quorate.control.events.describe import EventDetector
 from quorate.control.events.event import ClusterEvent
 from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import parse_uint
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.schema.events import Event
 
 EVENTS_KEPT: Final = 2_000

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.unit_control import units_of
+from quorate.core.eligibility.unit_control import units_of
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.formatting import join_names
 from quorate.model.problems import Problem, warning
 

@@ -13,8 +13,8 @@ from typing import Final, TypeVar
 
 from quorate.control.execution.change import Transaction, put
 from quorate.control.execution.specs import cached_spec, object_change, spec_class_of, to_plain
-from quorate.core.cluster_view import ClusterView
-from quorate.core.fault_domains import created_domains
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.fault_domains import created_domains
 from quorate.model import keys
 from quorate.model.base import Value, decode, replace
 from quorate.model.common_properties import CLASSES, find_common

@@ -6,8 +6,8 @@ The combined transaction has no audit record. The caller must add one.
 from __future__ import annotations
 
 from quorate.control.execution.change import ChangeResult, Transaction
-from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.health_check import stale_check_warnings
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import MutableState, decode, replace
 from quorate.model.enrolment import AuditRecord

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.records import Guard, guard
 from quorate.model.sessions import Password

@@ -6,7 +6,7 @@ Only a node that sees the disk can detect other names for it (`node.tasks.disk_c
 from __future__ import annotations
 
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.files.mounts import is_network_source
 from quorate.model.problems import Problem, error
 from quorate.model.resources.properties import PropertyForm

@@ -17,7 +17,7 @@ from quorate.control.execution.clone_rules import clone_problems
 from quorate.control.execution.context import Context
 from quorate.control.execution.plaintext_secrets import with_plaintext_warnings
 from quorate.control.execution.resource_types import with_types_loaded
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, replace
 from quorate.model.change_id import RANDOM_BYTES, create_change_id

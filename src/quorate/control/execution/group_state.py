@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Container
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.clones import may_be_active
 from quorate.core.failover.initial_data import CREATING, creates_initial_data
 from quorate.core.fencing.required_proof import missing_proof
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, error

@@ -20,7 +20,7 @@ from quorate.model.problems import Refused, error, quoted
 
 MAX_ID_AGE_S: Final = 300.0
 """The maximum difference between the timestamp in a new change's id and this node's clock, in seconds. Audit records
-are kept longer (`core.history_retention`), so a retried request always finds its record."""
+are kept longer (`core.housekeeping.history_retention`), so a retried request always finds its record."""
 
 
 async def find_committed_change(context: Context, change_id: str, author: str) -> CommittedChange[ChangeResult] | None:

@@ -11,9 +11,9 @@ from ipaddress import ip_interface
 from typing import Final, TypeVar
 
 from quorate.control.execution.names import ambiguous_name, unknown_name
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.network_state import NetworkInterface, network_statuses
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.incident import Incident, incident_sort_key
 from quorate.model.nodes import NodeSpec

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from quorate.control.execution.lookup import find_node
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import MAX_PROBLEMS, Problem, error
 from quorate.model.resources.node_values import AT, node_of, property_of, translate_nodes
 from quorate.model.resources.properties import PropertyValue

@@ -10,7 +10,7 @@ from typing import TypeVar
 
 from quorate.control.execution.change import ChangeResult, Transaction
 from quorate.control.execution.specs import cached_plain_spec, flatten, spec_class_of, spec_name, to_plain
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value, decode, replace
 from quorate.model.problems import MAX_PROBLEMS, Problem, warning
 from quorate.model.records import Put

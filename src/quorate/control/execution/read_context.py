@@ -12,8 +12,8 @@ from datetime import UTC, datetime
 from typing import Literal, Protocol, TypeVar
 
 from quorate.control.execution.resource_types import NO_TYPES, TypeCatalogue
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue
 from quorate.model.problems import Problem, Refused, error
 from quorate.runtime.threads import in_thread

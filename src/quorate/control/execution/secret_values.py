@@ -8,7 +8,7 @@ from typing import Final, TypeVar
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import replace
 from quorate.model.fencing import FenceDevice

@@ -12,8 +12,8 @@ from typing import Any, Final
 from quorate.control.execution.node_values import named_key
 from quorate.control.execution.secret_values import without_secret_values
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.alerts import AlertReceiver
 from quorate.model.base import Value, decode, encode

@@ -12,8 +12,8 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.group_state import assignment_of, resource_status
 from quorate.control.execution.resource_types import TypeNotLoaded
 from quorate.control.execution.wait import Condition, Outcome, wait_for
-from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.health_check import check_result, check_warnings
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem
 from quorate.model.resources.workload import ResourceSpec
 

@@ -19,9 +19,6 @@ from quorate.control.execution.group_state import (
     resource_status,
 )
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.clones import groups_that_need, instance_health, is_clone_instance, working_nodes
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.clones import obstacle_to_stop
 from quorate.core.failover.decide import decide
 from quorate.core.failover.initial_data import initial_data_failed, initial_data_wait
@@ -31,6 +28,9 @@ from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.light_witness_view import is_record_settled
 from quorate.core.quorum.votes import MAX_VOTERS, NodeVote, VoteState, may_vote
+from quorate.core.view.clones import groups_that_need, instance_health, is_clone_instance, working_nodes
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model.nodes import NodeSpec
 from quorate.model.quorum.configuration import MEMBER_MODELS
 from quorate.model.resources.clones import instance_node, stored_id

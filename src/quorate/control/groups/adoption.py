@@ -6,14 +6,14 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.group_state import assignment_of, is_group_offline
 from quorate.control.execution.lookup import find_group, find_node, guard_intent, require
 from quorate.control.execution.wait import Condition, Outcome
-from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
 from quorate.core.placement.filters import requirements_of, violated_constraint
 from quorate.core.placement.replicas import durability_policy_of
 from quorate.core.placement.state import PlacementState, node_obstacle
-from quorate.core.reasons import format_reason, node_name
 from quorate.core.replication.adoption import adoption_number, data_identity, with_adoption
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error

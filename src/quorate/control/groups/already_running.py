@@ -7,9 +7,9 @@ resource is created.
 from __future__ import annotations
 
 from quorate.control.execution.group_state import assignment_of
-from quorate.core.cluster_view import ClusterView
 from quorate.core.placement.choose import choose_node
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue
 from quorate.model.formatting import join_names
 from quorate.model.problems import Problem, error

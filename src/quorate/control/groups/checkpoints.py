@@ -14,8 +14,8 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_resource, require
 from quorate.control.groups.writes import change_resource_spec
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.backup.checkpoint import MAX_CHECKPOINT_KIB, Checkpoint
 from quorate.model.base import replace

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
 from quorate.control.execution.lookup import guard_group, guard_intent
-from quorate.core.clones import instance_health, is_clone_instance
-from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.remedies import steps_to_accept_group
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import format_reason
+from quorate.core.view.clones import instance_health, is_clone_instance
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import format_reason
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.formatting import join_names

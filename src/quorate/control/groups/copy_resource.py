@@ -18,8 +18,8 @@ from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import decrypt_for_copy
 from quorate.control.groups.checkpoints import add_checkpoint
 from quorate.control.groups.resource_definition import create_resource
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import RESOURCE_PROPERTIES, values_of

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.lookup import find_resource
 from quorate.control.execution.names import unknown_name
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem, error, limited_problems
 from quorate.model.resources.dependency import Expression, find_cycle, format_dependency, parse_dependency, providers
 from quorate.model.resources.workload import ResourceSpec

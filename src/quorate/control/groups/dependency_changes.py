@@ -11,8 +11,8 @@ from quorate.control.execution.group_state import resource_status, shown_status
 from quorate.control.execution.lookup import find_group, find_resource, require
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.groups.resource_definition import change_resource
-from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.impact import impact_of
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.dependency import Expression, format_dependency, providers
 from quorate.model.resources.workload import ResourceSpec, shown_state

@@ -7,10 +7,10 @@ from typing import Any, Final
 
 from quorate.control.execution.group_state import assignment_of
 from quorate.control.execution.names import unknown_name
-from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.commits import missing_standbys
 from quorate.core.placement.replicas import durability_policy_of, is_primary_running, possible_nodes, replica_nodes
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.formatting import pluralize
 from quorate.model.problems import Problem, error, warning

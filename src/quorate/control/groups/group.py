@@ -30,15 +30,15 @@ from quorate.control.groups.requirements import (
     online_problems,
 )
 from quorate.control.groups.writes import change_group_intent
-from quorate.core.clones import working_nodes
-from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.failed_check import failed_check_on
 from quorate.core.failover.replica_reports import replica_reports
 from quorate.core.fencing.required_proof import missing_proof, missing_proofs_for_loss
 from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.filters import CONSTRAINT_CODES, INSTANCE_CODES, requirements_of, violated_constraint
 from quorate.core.placement.state import EVACUATION_CODES, PlacementState
-from quorate.core.reasons import format_reason, node_name
+from quorate.core.view.clones import working_nodes
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import GROUP, fields_of, parse_common

@@ -12,8 +12,8 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.lookup import find_each, find_group, guard_group, require
 from quorate.control.execution.names import name_problems, name_taken, unknown_name
 from quorate.control.execution.read_context import ReadContext
-from quorate.core.cluster_view import ClusterView
 from quorate.core.group_run.start_order import StartOrder
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import SET, fields_of, parse_common

@@ -12,10 +12,10 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.lookup import find_group, find_node
 from quorate.control.groups.writes import change_group_intent, change_node_intent
 from quorate.control.local_time import format_moment
-from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.maintenance import Maintenance

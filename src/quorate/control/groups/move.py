@@ -14,7 +14,6 @@ from quorate.control.execution.lookup import find_group, find_node, require
 from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import group_locked_problems
 from quorate.control.groups.writes import change_group_intent
-from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.commits import missing_standbys_after_move
 from quorate.core.explain.remedies import steps_to_accept_group
 from quorate.core.failover.failed_check import failed_check_on
@@ -22,7 +21,8 @@ from quorate.core.failover.replica_reports import replica_statuses, replicated_r
 from quorate.core.placement.choose import placement_violation, rank_nodes
 from quorate.core.placement.replicas import is_primary_running
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import format_reason
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import format_reason
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.resources.workload import GroupSpec, Move

@@ -12,9 +12,9 @@ from quorate.control.execution.lookup import find_group, find_resource, guard_gr
 from quorate.control.execution.names import name_taken
 from quorate.control.groups.requirements import singleton_problems
 from quorate.control.groups.resource_maintenance import without_maintenance
-from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.required_proof import missing_proof
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.formatting import readable

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import zoneinfo
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.filters import INSTANCE_CODES, OTHER_GROUP_CODES
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import format_reason
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import format_reason
 from quorate.model.base import replace
 from quorate.model.nodes import ClusterSpec
 from quorate.model.problems import Problem, error, quoted, similar_name, warning

@@ -10,13 +10,13 @@ from quorate.control.execution.group_state import assignment_of
 from quorate.control.execution.lookup import find_group, find_node
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.control.groups.writes import change_group_intent
-from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.commits import eligible_standbys, remaining_standbys
 from quorate.core.explain.remedies import steps_to_bring_node_up
 from quorate.core.explain.replicas import ReplicaDescription, describe_replicas, failing_replicas
 from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
 from quorate.core.placement.replicas import healthy_replicas, is_primary_running
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.formatting import readable
 from quorate.model.problems import Problem, Refused, error, warning

@@ -12,8 +12,8 @@ from collections.abc import Iterable
 from quorate.control.execution.group_state import shown_status
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.execution.secret_values import describe_secret, set_secret_command
-from quorate.core.cluster_view import ClusterView
-from quorate.core.missing_types import has_type_somewhere
+from quorate.core.eligibility.missing_types import has_type_somewhere
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.problems import Problem, error
 from quorate.model.records import Guard, guard

@@ -16,7 +16,7 @@ from quorate.control.groups.maintenance import maintenance_problems
 from quorate.control.groups.requirements import deletion_guards, deletion_problems, locked_problems, online_problems
 from quorate.control.groups.resource_maintenance import not_online_problems, without_maintenance
 from quorate.control.groups.writes import change_group_intent, change_resource_spec
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.formatting import readable

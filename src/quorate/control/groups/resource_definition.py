@@ -31,11 +31,11 @@ from quorate.control.groups.replicated_disks import replicated_disk_problems
 from quorate.control.groups.requirements import plaintext_secret_problems, singleton_problems
 from quorate.control.groups.secret_properties import secret_problems
 from quorate.control.groups.writes import change_resource_spec
-from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.health_check import stale_check_warnings
 from quorate.core.membership.versions import level_problems
-from quorate.core.reasons import node_name
-from quorate.core.timing_advice import lease_choice_warnings
+from quorate.core.timings.timing_advice import lease_choice_warnings
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import (

@@ -14,8 +14,8 @@ from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.control.groups.clone_instances import require_single_instance
 from quorate.control.groups.maintenance import maintenance_end_s, maintenance_verb, request_problems
 from quorate.control.groups.writes import change_group_intent
-from quorate.core.cluster_view import ClusterView
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.formatting import readable
 from quorate.model.maintenance import Maintenance, ResourceMaintenance

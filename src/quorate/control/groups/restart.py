@@ -22,8 +22,8 @@ from quorate.control.groups.requirements import locked_problems, online_problems
 from quorate.control.groups.resource import start_resource, with_dependents
 from quorate.control.groups.resource_maintenance import not_online_problems, without_maintenance
 from quorate.control.groups.writes import change_group_intent
-from quorate.core.clones import is_clone_instance
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.clones import is_clone_instance
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.problems import Refused, has_errors
 from quorate.model.resources.workload import STOPPED_STATES, FailRequest, GroupSpec, ResourceSpec, should_be_online

@@ -12,7 +12,7 @@ from quorate.control.execution.combine import TransactionBuilder
 from quorate.control.execution.lookup import find_group, find_node
 from quorate.control.groups.group import start_group
 from quorate.control.groups.move import move_group
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem, Refused
 from quorate.schema.groups import MoveRequest
 

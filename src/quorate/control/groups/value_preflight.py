@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from quorate.control.groups.resource_definition import merged_properties
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.formatting import join_names
 from quorate.model.problems import Problem, error, has_errors, warning
 from quorate.model.resources.node_check import VALUES_WORK, PreflightResult

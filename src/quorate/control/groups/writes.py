@@ -11,9 +11,9 @@ from typing import Final
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, put
 from quorate.control.execution.lookup import guard_group, guard_intent
-from quorate.core.cluster_view import ClusterView
 from quorate.core.placement.filters import incompatible_groups
 from quorate.core.placement.state import PlacementState
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import NodeIntent, NodeSpec

@@ -17,10 +17,10 @@ from quorate.control.execution.executor import read_store
 from quorate.control.execution.lookup import find_group, find_resource, parse_uint
 from quorate.control.execution.pagination import PageRequest
 from quorate.control.execution.specs import object_change, spec_class_of, to_plain
-from quorate.core.cluster_view import ClusterView
 from quorate.core.drills import drill_sentence
 from quorate.core.incidents.planned_moves import moves_sentence
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import CorruptData, LocalValue, decode
 from quorate.model.enrolment import AuditRecord

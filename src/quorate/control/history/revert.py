@@ -26,7 +26,7 @@ from quorate.control.execution.specs import (
 )
 from quorate.control.history.past_changes import ChangeHistory, RecordedChange, read_history
 from quorate.control.history.revert_steps import TargetState, revert_steps
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.formatting import readable
 from quorate.model.history import Edit, Plain

@@ -25,9 +25,9 @@ from quorate.control.groups import resource as resources
 from quorate.control.groups import resource_definition as resource_writing
 from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.nodes import properties as node_properties
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.network_state import network_statuses
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.alerts import AlertReceiver
 from quorate.model.backup.checkpoint import Checkpoint

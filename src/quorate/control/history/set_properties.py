@@ -20,7 +20,7 @@ from quorate.control.groups import group as groups
 from quorate.control.groups import group_sets
 from quorate.control.groups import resource_definition as resource_writing
 from quorate.control.nodes import properties as node_properties
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.common_properties import RESOURCE, find_common
 from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error

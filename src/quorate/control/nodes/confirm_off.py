@@ -14,9 +14,9 @@ from __future__ import annotations
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, audited, no_change, put
 from quorate.control.execution.lookup import find_node, require
 from quorate.core.authority.step_context import attestation_of
-from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.required_proof import groups_that_need_proof
 from quorate.core.network.blocked_heartbeats import possibly_down
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.membership import Attestation, MemberRecord

@@ -14,10 +14,10 @@ from quorate.control.execution.read_context import ReadContext, as_of, format_rf
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.control.groups.resource import fail_resource
 from quorate.control.nodes.pause_drain_stop import drain_node
-from quorate.core.cluster_view import ClusterView
 from quorate.core.drills import active_drill, drill_sentence
 from quorate.core.forecast.losses import declare_down_writes
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.drills import ACTIVE, Drill

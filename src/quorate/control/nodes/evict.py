@@ -10,13 +10,13 @@ from quorate.control.execution.blocked_units import blocked_unit_warnings
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change
 from quorate.control.execution.lookup import find_node, require
 from quorate.control.groups.writes import change_node_intent
-from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.remedies import steps_to_accept_group
 from quorate.core.fencing.required_proof import groups_that_need_proof
 from quorate.core.membership.eviction_steps import pinned_resources, unmovable_groups, vote_obstacle
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import format_reason
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import format_reason
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import Eviction, NodeSpec

@@ -9,8 +9,8 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.context import Context
 from quorate.control.execution.lookup import find_node, require
 from quorate.control.execution.secret_values import decrypt_secrets
-from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.targets import agent_parameters, fence_action, fence_levels
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.fencing import FenceAction, FenceDevice
 from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error

@@ -17,10 +17,10 @@ from quorate.control.execution.credentials import valid_credentials
 from quorate.control.execution.names import name_problems, name_taken
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.control.nodes.join_networks import network_problems, new_networks, with_detected_networks
-from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.remedies import step_to_install
 from quorate.core.membership.etcd_versions import etcd_versions, version_change_problems
 from quorate.core.membership.versions import incompatibility
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, decode, encode, replace
 from quorate.model.enrolment import EnrolmentRequest, TokenRecord

@@ -13,8 +13,8 @@ import ipaddress
 from collections.abc import Mapping
 
 from quorate.control.execution.names import name_problems
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import Interface, network_id, networks_without_heartbeats
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.enrolment import EnrolmentRequest
 from quorate.model.nodes import ClusterSpec

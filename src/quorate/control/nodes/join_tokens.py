@@ -16,7 +16,7 @@ from quorate.control.execution.credentials import valid_credentials
 from quorate.control.execution.executor import read_store
 from quorate.control.execution.names import unknown_name
 from quorate.control.execution.read_context import api_addresses, format_rfc3339
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, replace
 from quorate.model.enrolment import TokenRecord

@@ -11,8 +11,8 @@ from quorate.control.cluster.replace_keys import newest_key_number
 from quorate.control.execution.change import ChangeContext, Transaction, delete, no_change, put, with_audit_record
 from quorate.control.execution.names import name_problems
 from quorate.control.nodes.join import author_guards, check_token, time_problems
-from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.etcd_versions import etcd_versions, version_change_problems
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, replace
 from quorate.model.nodes import NodeSpec

@@ -15,9 +15,9 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.read_context import as_of, format_rfc3339
 from quorate.control.groups.move import cancel_move
 from quorate.control.nodes.pause_drain_stop import resume_node
-from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.upgrade_order import pending_upgrade
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.change_id import change_id_time_s
 from quorate.model.formatting import pluralize
 from quorate.model.problems import Refused, error, quoted

@@ -13,14 +13,14 @@ from quorate.control.execution.lookup import find_node, require
 from quorate.control.execution.names import name_problems, name_taken, rename_index_entry
 from quorate.control.groups.durability import with_renamed_node
 from quorate.control.groups.writes import change_node_intent
-from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.membership.versions import software_of
 from quorate.core.placement.state import node_obstacle
 from quorate.core.quorum.outlook import keeps_quorum_without, renews_without_store, voters_left_after
 from quorate.core.quorum.vote_of_stopping_node import must_give_up_vote
 from quorate.core.quorum.votes import majority_of
-from quorate.core.reasons import format_reason
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import format_reason
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import NodeIntent, NodeSpec

@@ -14,9 +14,9 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.group_state import removed_label_problems
 from quorate.control.execution.lookup import find_node
 from quorate.control.execution.names import name_problems
-from quorate.core.cluster_view import ClusterView
-from quorate.core.fault_domains import domain_path, fault_domains
 from quorate.core.quorum.votes import failure_tolerance, majority_of
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.fault_domains import domain_path, fault_domains
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import NODE, fields_of, parse_common

@@ -14,11 +14,11 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.lookup import duplicate_node_problems, find_node, require
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.control.groups.writes import change_node_intent
-from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.quorum.light_witness_view import may_continue_alone
 from quorate.core.quorum.outlook import voter_name
 from quorate.core.quorum.votes import majority_of
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec

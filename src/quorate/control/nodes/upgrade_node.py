@@ -9,11 +9,11 @@ from quorate.control.execution.change import ChangeContext, ChangeResult, Transa
 from quorate.control.execution.lookup import find_node, require
 from quorate.control.execution.wait import Condition, Outcome
 from quorate.control.groups.writes import change_node_intent, guard_node_intent
-from quorate.core.cluster_view import ClusterView
-from quorate.core.member_timings import has_majority_without
 from quorate.core.membership.etcd_versions import installed_etcd_problems
 from quorate.core.membership.upgrade_order import pending_upgrade
 from quorate.core.membership.versions import software_of
+from quorate.core.timings.member_timings import has_majority_without
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.nodes import UpgradeRequest
 from quorate.model.problems import Problem, Refused, error, warning

@@ -8,14 +8,14 @@ from __future__ import annotations
 from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.local_time import format_moment
-from quorate.core.cluster_view import ClusterView
+from quorate.core.eligibility.unit_control import why_stop_is_needed
+from quorate.core.failover.leftovers import misplaced_resources
 from quorate.core.fencing.available_proof import missing_secrets, nodes_without_automatic_proof
 from quorate.core.fencing.required_proof import missing_proof, required_level
-from quorate.core.leftovers import misplaced_resources
+from quorate.core.group_run.unmanaged import server_problems, servers_report
 from quorate.core.membership.expulsion_limit import expulsion_budget
-from quorate.core.reasons import node_name, node_title, proof_sentence
-from quorate.core.unit_control import why_stop_is_needed
-from quorate.core.unmanaged import server_problems, servers_report
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name, node_title, proof_sentence
 from quorate.model.formatting import join_names, pluralize
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.units import unit_of

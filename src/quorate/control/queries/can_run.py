@@ -16,8 +16,8 @@ from quorate.control.execution.lookup import find_nodes
 from quorate.control.execution.names import type_problem
 from quorate.control.execution.node_values import with_known_nodes
 from quorate.control.execution.read_context import as_of
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue
 from quorate.model.formatting import join_names
 from quorate.model.messages.message import with_kind

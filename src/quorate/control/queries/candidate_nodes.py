@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from quorate.control.execution.read_context import ReadContext, as_of
-from quorate.core.cluster_view import ClusterView
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.schema.objects import GroupPlaces, PlacesList
 
 

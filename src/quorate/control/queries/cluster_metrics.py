@@ -15,14 +15,14 @@ from quorate.control.execution.group_state import assignment_of, state_of_group,
 from quorate.control.execution.read_context import ReadContext
 from quorate.control.queries.objects import node_state
 from quorate.control.queries.stale_data import STALE_AFTER_S
-from quorate.core.checks import check_report
-from quorate.core.clones import working_nodes
-from quorate.core.cluster_view import ClusterView
+from quorate.core.eligibility.checks import check_report
 from quorate.core.explain.replicas import backup_problems, describe_replicas
 from quorate.core.incidents.interruptions import interruption_cause
 from quorate.core.membership.versions import functional_level
 from quorate.core.quorum.outlook import quorum_summary
-from quorate.core.reasons import node_name
+from quorate.core.view.clones import working_nodes
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.availability import NOT_COUNTED
 from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.resources.clones import stored_id

@@ -26,12 +26,12 @@ from quorate.control.execution.lookup import (
 from quorate.control.execution.read_context import ReadContext, as_of
 from quorate.control.local_time import decision_time_at
 from quorate.control.queries.objects import node_state, view_instances, view_reasons, view_replicas
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.group import Explanation, explain_group
 from quorate.core.explain.node import explain_node
 from quorate.core.explain.resource import explain_resource
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
+from quorate.core.view.reasons import node_name
 from quorate.model.formatting import join_names, pluralize, state_phrase
 from quorate.model.resources.workload import GroupState
 from quorate.schema.explanations import (

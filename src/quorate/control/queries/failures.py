@@ -12,7 +12,6 @@ from typing import Final, Literal
 from quorate.control.execution.group_state import assignment_of, representative_resource, shown_status
 from quorate.control.groups.resource_maintenance import describe_maintenance
 from quorate.control.local_time import decision_time_at, format_at_time
-from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.group import explain_group
 from quorate.core.explain.health_check import check_state_text, check_warnings
@@ -21,7 +20,8 @@ from quorate.core.failover.initial_data import CREATING
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.group_run.probation import on_probation
 from quorate.core.incidents.interruptions import is_out_of_service
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.formatting import readable, times
 from quorate.model.problems import Problem, error, warning

@@ -12,12 +12,12 @@ from quorate.control.execution.names import unknown_name
 from quorate.control.execution.read_context import ReadContext, as_of
 from quorate.control.queries.explain import decision_time_now
 from quorate.control.queries.objects import view_reasons
-from quorate.core.cluster_view import ClusterView
-from quorate.core.fault_domains import fault_domains, nodes_inside
 from quorate.core.forecast.losses import LossForecast, predict_loss
 from quorate.core.forecast.simulate import ForecastStep, Prediction, UnservedGroup, predict, predict_baseline
 from quorate.core.group_run.durations import interruption_ms, last_durations
-from quorate.core.reasons import cause_sentence, format_reason, node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.fault_domains import fault_domains, nodes_inside
+from quorate.core.view.reasons import cause_sentence, format_reason, node_name
 from quorate.model.base import replace
 from quorate.model.fault_domains import KINDS
 from quorate.model.problems import Problem, Refused, error

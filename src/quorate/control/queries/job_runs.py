@@ -7,8 +7,8 @@ from quorate.control.execution.executor import read_store
 from quorate.control.execution.group_state import resource_status
 from quorate.control.execution.lookup import find_resource, require
 from quorate.control.execution.read_context import as_of, format_rfc3339
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import decode
 from quorate.model.problems import Refused, error

@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
 
 from quorate.control.execution.context import Context
-from quorate.core.reasons import node_name
+from quorate.core.view.reasons import node_name
 from quorate.model.versions import OWN_SOFTWARE
 from quorate.telemetry import BUCKETS_S, DurationHistogram
 

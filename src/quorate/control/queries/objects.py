@@ -29,7 +29,6 @@ from quorate.control.queries.failures import (
 )
 from quorate.control.queries.settings import view_settings
 from quorate.core.authority.step_context import attestation_of
-from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.clones import describe_instances
 from quorate.core.explain.health_check import check_state_text
 from quorate.core.explain.replicas import describe_replicas
@@ -39,7 +38,8 @@ from quorate.core.membership.admission_rules import overrides_quarantine
 from quorate.core.membership.quarantine import failures_of, quarantine_of
 from quorate.core.membership.versions import software_of
 from quorate.core.network.blocked_heartbeats import possibly_down
-from quorate.core.reasons import cause_sentence, format_reason, node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import cause_sentence, format_reason, node_name
 from quorate.model.base import replace
 from quorate.model.common_properties import GROUP_PROPERTIES, NODE_PROPERTIES, RESOURCE_PROPERTIES, values_of
 from quorate.model.membership import MemberRecord

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from quorate.control.execution.lookup import duplicate_node_problems
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.blocked_heartbeats import (
     NodePair,
     find_blocked_pairs,
@@ -18,7 +17,8 @@ from quorate.core.network.blocked_heartbeats import (
     possibly_down,
 )
 from quorate.core.network.network_state import adapter_of
-from quorate.core.reasons import node_name, node_title
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name, node_title
 from quorate.model.problems import Problem, error, warning
 
 

@@ -13,10 +13,10 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.read_context import as_of
 from quorate.core.authority.heartbeat_intervals import HeartbeatSettings, Locality, locality_of
 from quorate.core.authority.timings import HeartbeatTiming
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import heartbeat_settings_of, locations_of, networks_without_heartbeats
 from quorate.core.network.paths import PathState
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.nodes import NodeSpec
 from quorate.schema.networks import NodePaths, PathMatrix, PathView, ReceivedHeartbeat

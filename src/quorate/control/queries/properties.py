@@ -22,11 +22,11 @@ from quorate.control.queries.networks import list_interfaces, list_networks
 from quorate.control.queries.object_properties import EffectiveValues, object_properties
 from quorate.control.queries.quorum import show_quorum
 from quorate.control.queries.resource_properties import resource_properties, type_properties
-from quorate.core.cluster_view import ClusterView
-from quorate.core.core_group import cluster_address
-from quorate.core.fault_domains import path_of
 from quorate.core.fencing.required_proof import required_level
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.core_group import cluster_address
+from quorate.core.view.fault_domains import path_of
+from quorate.core.view.reasons import node_name
 from quorate.model.base import Value
 from quorate.model.common_properties import CLASSES
 from quorate.model.nodes import ClusterSpec, NodeSpec

@@ -12,7 +12,6 @@ from quorate.control.execution.lookup import find_nodes
 from quorate.control.execution.read_context import as_of, not_formed_error
 from quorate.control.execution.wait import votes_settled
 from quorate.control.queries.stale_data import STORE_OUTAGE_CODES
-from quorate.core.cluster_view import ClusterView
 from quorate.core.quorum.light_witness_view import light_witness_problem, record_holder
 from quorate.core.quorum.outlook import (
     QUORUM_RESOURCE,
@@ -25,7 +24,8 @@ from quorate.core.quorum.outlook import (
     voter_name,
 )
 from quorate.core.quorum.votes import LIGHT_VOTERS
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.formatting import join_names
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER, ForcedQuorum

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from quorate.control.execution.names import type_problem, unknown_name
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.core.cluster_view import ClusterView
-from quorate.core.missing_types import different_versions, type_report
-from quorate.core.reasons import node_name
+from quorate.core.eligibility.missing_types import different_versions, type_report
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.problems import Problem, Refused, warning
 from quorate.model.resources.properties import PropertyDefinition
 from quorate.schema.resource_types import TypeList, TypePropertyView, TypeView

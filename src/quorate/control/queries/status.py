@@ -34,9 +34,7 @@ from quorate.control.queries.path_problems import joining_problem, path_problems
 from quorate.control.queries.quorum import forced_quorum_warning
 from quorate.control.queries.resource_types import version_problems
 from quorate.control.queries.stale_data import STALE_AFTER_S
-from quorate.core.backup_schedule import backup_status_problems
-from quorate.core.cluster_view import ClusterView
-from quorate.core.core_group import cluster_address
+from quorate.core.alerts.local_alerts import receiver_filter_problems
 from quorate.core.explain.arrival import departure_text
 from quorate.core.explain.commits import blocked_commits
 from quorate.core.explain.remedies import (
@@ -59,8 +57,7 @@ from quorate.core.explain.replicas import (
     stalled_replicas,
 )
 from quorate.core.forecast.no_failover_target import find_groups_without_target
-from quorate.core.local_alerts import receiver_filter_problems
-from quorate.core.member_timings import has_majority_without, outdated_members
+from quorate.core.housekeeping.backup_schedule import backup_status_problems
 from quorate.core.membership.admission_rules import overrides_quarantine
 from quorate.core.membership.eviction_steps import unmovable_groups, vote_obstacle
 from quorate.core.membership.quarantine import Quarantine, quarantine_of
@@ -75,14 +72,17 @@ from quorate.core.network.blocked_heartbeats import find_blocked_pairs
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.outlook import quorum_summary, storage_problem, storage_vote_obstacle, voter_name
-from quorate.core.reasons import node_name
-from quorate.core.timing_advice import (
+from quorate.core.timings.member_timings import has_majority_without, outdated_members
+from quorate.core.timings.timing_advice import (
     lease_advice,
     lease_choice_warnings,
     lease_choices,
     slowest_timings,
     takeover_bound_s,
 )
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.core_group import cluster_address
+from quorate.core.view.reasons import node_name
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.common_properties import CLUSTER_PROPERTIES, values_of
 from quorate.model.formatting import join_names, pluralize

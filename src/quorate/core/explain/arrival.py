@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import MAX_CLOCK_SKEW_S
-from quorate.core.reasons import cause_sentence, format_past_reason, node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import MAX_CLOCK_SKEW_S
+from quorate.core.view.reasons import cause_sentence, format_past_reason, node_name
 from quorate.model.base import LocalValue
 from quorate.model.membership import MemberRecord
 from quorate.model.resources.workload import Assignment, Reason

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from quorate.core.clones import instance_health, instance_obstacle, working_nodes
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.clones import decide_instances
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.filters import requirements_of, violated_constraint
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import format_reason, node_name
+from quorate.core.view.clones import instance_health, instance_obstacle, working_nodes
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
+from quorate.core.view.reasons import format_reason, node_name
 from quorate.model.base import LocalValue
 from quorate.model.formatting import pluralize
 from quorate.model.resources.clones import instance_id

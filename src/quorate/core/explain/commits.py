@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shlex
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.placement.replicas import (
     durability_policy_of,
     healthy_replicas,
@@ -12,7 +11,8 @@ from quorate.core.placement.replicas import (
     primary_status,
     replica_nodes,
 )
-from quorate.core.reasons import node_name, node_title
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name, node_title
 from quorate.model.base import LocalValue
 from quorate.model.formatting import join_names, pluralize
 from quorate.model.resources.workload import ResourceSpec

@@ -10,10 +10,8 @@ import math
 import shlex
 from collections.abc import Mapping
 
-from quorate.core.checks import check_obstacle
-from quorate.core.clones import is_clone_instance
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
+from quorate.core.eligibility.checks import check_obstacle
+from quorate.core.eligibility.missing_types import different_versions
 from quorate.core.explain.arrival import Arrival, arrival_of
 from quorate.core.explain.clones import describe_instances, withdrawal_text
 from quorate.core.explain.commits import blocked_commits
@@ -37,11 +35,13 @@ from quorate.core.failover.lost_owner import wait_after_forming
 from quorate.core.failover.on_hold import HOLD_SETTING_CODES
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.group_run.probation import on_probation
-from quorate.core.missing_types import different_versions
 from quorate.core.placement.choose import placement_violation, rank_nodes
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import format_past_reason, format_reason, node_name, proof_sentence, resource_state_text
-from quorate.core.suspend_limits import suspend_obstacle
+from quorate.core.timings.suspend_limits import suspend_obstacle
+from quorate.core.view.clones import is_clone_instance
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
+from quorate.core.view.reasons import format_past_reason, format_reason, node_name, proof_sentence, resource_state_text
 from quorate.model.base import LocalValue
 from quorate.model.formatting import pluralize, time_span, times
 from quorate.model.messages.message import with_kind

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem, warning
 from quorate.model.resources.clones import stored_id
 from quorate.model.resources.health_check import CheckResult

@@ -9,7 +9,6 @@ import math
 import shlex
 from typing import Final
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.remedies import step_to_end_maintenance, steps_to_accept_group
 from quorate.core.explain.replica_remedies import steps_to_initial_data, steps_without_replicas
 from quorate.core.failover.initial_data import initial_data_wait
@@ -17,7 +16,8 @@ from quorate.core.failover.limit import failover_backoff_s, reason_to_leave
 from quorate.core.failover.on_hold import HOLD_SETTING_CODES
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.messages.message import with_kind
 from quorate.model.resources.workload import Assignment, GroupSpec
 

@@ -8,9 +8,6 @@ explanation names the rule that excludes this node or prefers another node.
 from __future__ import annotations
 
 from quorate.core.authority.step_context import attestation_of
-from quorate.core.clones import is_clone_instance
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.arrival import arrival_of, departure_text
 from quorate.core.explain.pending_decision import next_decisions_of
 from quorate.core.explain.remedies import steps_to_bring_node_up, steps_to_move_away
@@ -19,7 +16,10 @@ from quorate.core.membership.quarantine import quarantine_of
 from quorate.core.membership.versions import incompatibility
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import format_reason, node_name, proof_sentence
+from quorate.core.view.clones import is_clone_instance
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
+from quorate.core.view.reasons import format_reason, node_name, proof_sentence
 from quorate.model.base import LocalValue, replace
 from quorate.model.formatting import join_names, times
 from quorate.model.resources.clones import instance_id

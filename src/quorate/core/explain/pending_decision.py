@@ -6,15 +6,15 @@ differ from what the coordinator does. Without a coordinator, it says what a coo
 
 from __future__ import annotations
 
-from quorate.core.clones import is_clone_instance
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
 from quorate.core.explain.arrival import arrival_of
 from quorate.core.failover.decide import decide
 from quorate.core.failover.decision import Decision, DecisionResult
 from quorate.core.group_run.start_order import StartOrder
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import format_reason, node_name
+from quorate.core.view.clones import is_clone_instance
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
+from quorate.core.view.reasons import format_reason, node_name
 from quorate.model.base import LocalValue
 from quorate.model.formatting import time_span
 from quorate.model.resources.clones import instance_node, stored_id

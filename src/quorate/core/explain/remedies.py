@@ -10,7 +10,6 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterable
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.membership.admission_rules import overrides_quarantine
 from quorate.core.membership.etcd_versions import installed_etcd_problems
@@ -22,7 +21,8 @@ from quorate.core.placement.filters import Requirements, missing_capacity, requi
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.outlook import quorum_summary, voter_name
 from quorate.core.quorum.votes import LIGHT_VOTERS, MAX_VOTERS
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.formatting import join_names
 from quorate.model.messages.message import with_kind

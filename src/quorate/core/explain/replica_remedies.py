@@ -5,7 +5,6 @@ A step that loses data is proposed only if waiting cannot help.
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.replica_reports import (
     ReplicaReports,
     nodes_that_lost_data,
@@ -14,8 +13,9 @@ from quorate.core.failover.replica_reports import (
 )
 from quorate.core.fencing.required_proof import missing_proofs_for_loss
 from quorate.core.placement.replicas import durability_policy_of
-from quorate.core.reasons import node_name, node_title
 from quorate.core.replication.choice import missing_reports, without_never_primary
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name, node_title
 from quorate.model.resources.database_jobs import DATABASE_TYPE
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason

@@ -6,7 +6,6 @@ durability records say which of them must have a change before it is acknowledge
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.explain.commits import blocked_commits, eligible_standbys, missing_standbys
 from quorate.core.failover.replica_reports import replica_reports, replica_statuses, replicated_resource
 from quorate.core.placement.replicas import (
@@ -17,7 +16,8 @@ from quorate.core.placement.replicas import (
     primary_status,
     replica_obstacle,
 )
-from quorate.core.reasons import node_name, node_title
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name, node_title
 from quorate.model.base import LocalValue
 from quorate.model.formatting import join_names
 from quorate.model.resources.replication import (

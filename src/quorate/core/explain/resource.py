@@ -5,9 +5,7 @@ from __future__ import annotations
 import math
 import shlex
 
-from quorate.core.clones import is_clone_instance
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
+from quorate.core.eligibility.missing_types import different_versions
 from quorate.core.explain.clones import withdrawal_text
 from quorate.core.explain.health_check import check_state_text, check_warnings, step_to_correct_check
 from quorate.core.explain.pending_decision import start_wait
@@ -15,8 +13,10 @@ from quorate.core.failover.limit import next_failover_s
 from quorate.core.group_run.probation import proven_anywhere
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.core.group_run.restart_policy import retry_backoff_s
-from quorate.core.missing_types import different_versions
-from quorate.core.reasons import node_name
+from quorate.core.view.clones import is_clone_instance
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
+from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue
 from quorate.model.formatting import pluralize, time_span, times
 from quorate.model.maintenance import ResourceMaintenance

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import DecisionResult, assignment_result, stop_assignment
 from quorate.core.failover.replica_reports import replicated_resource
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 
 

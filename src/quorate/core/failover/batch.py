@@ -10,11 +10,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decide import decide
 from quorate.core.failover.decision import Decision, DecisionResult
 from quorate.core.placement.state import PlacementState
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.clones import stored_id
 from quorate.model.resources.workload import GroupIntent

@@ -10,10 +10,7 @@ each start the last allowed instance (design §4 rule 14).
 
 from __future__ import annotations
 
-from quorate.core.checks import checks_fixed_by_move, is_confirmed
-from quorate.core.clones import groups_that_need, instance_health, instance_obstacle, working_nodes
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
+from quorate.core.eligibility.checks import checks_fixed_by_move, is_confirmed
 from quorate.core.failover.decision import (
     Decision,
     DecisionResult,
@@ -29,6 +26,9 @@ from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.placement.choose import Candidate, choose_node, rank_nodes
 from quorate.core.placement.filters import OTHER_GROUP_CODES, requirements_of, violated_constraint
 from quorate.core.placement.state import EVACUATION_CODES, PlacementState
+from quorate.core.view.clones import groups_that_need, instance_health, instance_obstacle, working_nodes
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import replace
 from quorate.model.resources.clones import instance_id, stored_id
 from quorate.model.resources.workload import STOPPED_STATES, Assignment, GroupSpec, Reason, wants_online

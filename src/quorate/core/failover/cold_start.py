@@ -9,7 +9,7 @@ node has formed the cluster.
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.membership import FormingRecord
 
 CLEAN_STOP_PROOFS = frozenset({"released", "ended"})

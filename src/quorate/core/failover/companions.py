@@ -11,13 +11,13 @@ from collections import Counter
 from collections.abc import Callable
 from typing import Final
 
-from quorate.core.checks import check_rank
-from quorate.core.decision_time import DecisionTime
+from quorate.core.eligibility.checks import check_rank
 from quorate.core.failover.decision import Decision, DecisionResult, incarnation_of, stop_assignment
 from quorate.core.failover.limit import next_try_s
 from quorate.core.failover.maintenance import maintenance_reason
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.state import PlacementState
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import replace
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, wants_online
 

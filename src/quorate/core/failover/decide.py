@@ -15,10 +15,7 @@ from __future__ import annotations
 import math
 from functools import partial
 
-from quorate.core.checks import check_obstacle
-from quorate.core.clones import is_clone_instance
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
+from quorate.core.eligibility.checks import check_obstacle
 from quorate.core.failover import failback as returning
 from quorate.core.failover.adopted_data import move_to_adopted_data
 from quorate.core.failover.clones import decide_instances, follow_instances
@@ -61,6 +58,9 @@ from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.ranking import PlacementMode
 from quorate.core.placement.readers import has_primary, reads_replicas
 from quorate.core.placement.state import PlacementState
+from quorate.core.view.clones import is_clone_instance
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import replace
 from quorate.model.resources.workload import Assignment, GroupSpec, GroupStatus, Reason, is_as_desired, wants_online
 

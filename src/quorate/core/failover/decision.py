@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.replication import ReplicationRecord
 from quorate.model.resources.workload import Assignment, GroupSpec, Move, Phase, Reason

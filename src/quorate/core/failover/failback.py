@@ -6,13 +6,13 @@ been stable.
 
 from __future__ import annotations
 
-from quorate.core.checks import check_obstacle
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
+from quorate.core.eligibility.checks import check_obstacle
 from quorate.core.failover.decision import NO_CHANGE, DecisionResult, assignment_result, incarnation_of, stop_assignment
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.filters import OTHER_GROUP_CODES, anti_affinity_conflict
 from quorate.core.placement.state import PlacementState
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 
 

@@ -9,14 +9,14 @@ from __future__ import annotations
 import math
 from functools import partial
 
-from quorate.core.checks import check_obstacle, checks_fixed_by_move, failed_reports, is_confirmed
-from quorate.core.decision_time import DecisionTime
+from quorate.core.eligibility.checks import check_obstacle, checks_fixed_by_move, failed_reports, is_confirmed
 from quorate.core.failover.companions import move_with_companions
 from quorate.core.failover.decision import DecisionResult, assignment_result, incarnation_of, stop_assignment
 from quorate.core.failover.limit import next_try_s
 from quorate.core.placement.choose import choose_node, rank_nodes
 from quorate.core.placement.filters import OTHER_GROUP_CODES
 from quorate.core.placement.state import PlacementState
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import replace
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason
 

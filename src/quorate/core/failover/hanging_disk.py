@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import maintenance_reason
 from quorate.core.fencing.available_proof import has_automatic_proof
 from quorate.core.fencing.required_proof import required_level
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.quorum.outlook import keeps_quorum_without
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.resources.workload import wants_online
 

@@ -8,15 +8,15 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
+from quorate.core.eligibility.missing_types import missing_type
 from quorate.core.failover.decision import DecisionResult, assignment_result, stop_assignment
 from quorate.core.failover.replica_reports import replica_statuses, replicated_resource
-from quorate.core.missing_types import missing_type
 from quorate.core.placement.choose import placement_violation
 from quorate.core.placement.replicas import durability_policy_of, possible_nodes
 from quorate.core.placement.state import PlacementState
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
+from quorate.core.view.reasons import node_name
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, ResourceSpec, should_be_online
 
 CREATING: Final = "its data are being prepared"

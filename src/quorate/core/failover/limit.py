@@ -10,9 +10,9 @@ from __future__ import annotations
 import math
 from typing import Final
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
 from quorate.core.group_run.restart_policy import FIRST_RETRY_S, retry_backoff_s
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import Assignment, GroupIntent, GroupSpec, GroupStatus, Reason, wants_online
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
-from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import DecisionResult, assignment_result, run_assignment
 from quorate.core.failover.on_hold import hold_or_preempt
 from quorate.core.fencing.required_proof import required_level
@@ -17,6 +16,7 @@ from quorate.core.network.blocked_heartbeats import is_blocked_from_joining
 from quorate.core.network.discovery import timings_of
 from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.state import PlacementState
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, wants_online
 
 ADMISSION_TIMEOUT_S: Final = 10.0

@@ -7,7 +7,7 @@ even if its record still exists.
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.maintenance import Maintenance
 from quorate.model.resources.workload import Reason
 

@@ -6,8 +6,6 @@ count toward the failover limit. A move changes the node on which the group runs
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import (
     DecisionResult,
     assignment_result,
@@ -21,6 +19,8 @@ from quorate.core.failover.replica_reports import replicated_resource
 from quorate.core.placement.choose import choose_node, placement_violation
 from quorate.core.placement.filters import CONSTRAINT_CODES, requirements_of, violated_constraint
 from quorate.core.placement.state import PlacementState
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import replace
 from quorate.model.resources.workload import (
     FAILED_STATES,

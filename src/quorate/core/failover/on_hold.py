@@ -9,11 +9,11 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import NO_CHANGE, Decision, DecisionResult, assignment_result, run_assignment
 from quorate.core.placement.choose import choose_node
 from quorate.core.placement.preemption import plan_preemption
 from quorate.core.placement.state import PlacementState
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model.resources.workload import Assignment, GroupSpec, GroupStatus, Reason, wants_online
 
 HOLD_SETTING_CODES: Final = frozenset({"priority_zero", "cold_start_off", "all_stay_offline"})

@@ -11,8 +11,6 @@ If reports stay missing, an operator can continue without them (`GroupIntent.acc
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decision import (
     Decision,
     DecisionResult,
@@ -43,6 +41,8 @@ from quorate.core.replication.choice import (
     without_discarded,
     without_never_primary,
 )
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import replace
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, ResourceSpec, should_be_online
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
 from quorate.core.placement.replicas import has_replica
-from quorate.core.reasons import node_name
 from quorate.core.replication.choice import MissingReports, missing_reports, reported_positions
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
+from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.replication import Position, ReplicaStatus, ReplicationRecord
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec

@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.unit_control import why_stop_is_needed
+from quorate.core.eligibility.unit_control import why_stop_is_needed
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
 from quorate.model.membership import Proof
 from quorate.model.resources.proofs import PROOF_LEVELS, ProofLevel

@@ -14,8 +14,8 @@ from typing import Final
 
 from quorate.core.authority.step_context import attestation_of
 from quorate.core.authority.timings import Timings
-from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.required_proof import groups_waiting_for_proof
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.fencing import FenceAction, FenceAttempt, FenceDevice, FenceHistory

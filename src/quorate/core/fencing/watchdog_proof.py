@@ -11,8 +11,8 @@ Each node reports its watchdog timeout for its current incarnation. A new coordi
 from __future__ import annotations
 
 from quorate.core.authority.timings import CLOCK_RATE_BOUND
-from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.required_proof import groups_waiting_for_proof, missing_proof
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Guard, Put, Unchanged

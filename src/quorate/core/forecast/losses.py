@@ -10,13 +10,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
 from quorate.core.fencing.available_proof import has_automatic_proof
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.forecast.replicas import groups_losing_required_replicas
 from quorate.core.forecast.simulate import Baseline, ForecastStep, Prediction, StepKind, predict
 from quorate.core.quorum.outlook import failure_tolerance_after, keeps_quorum_without, renews_without_store
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.membership import CoordinatorRecord, Proof

@@ -13,14 +13,14 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Final
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
 from quorate.core.forecast.losses import predict_loss
 from quorate.core.forecast.simulate import predict_baseline
 from quorate.core.membership.quarantine import waiting_in_quarantine
 from quorate.core.placement.filters import Requirements, affinity_nodes, requirements_of, violated_constraint
 from quorate.core.placement.preemption import groups_to_preempt, may_preempt
 from quorate.core.placement.state import PlacementState
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.workload import GroupSpec, wants_online
 

@@ -14,9 +14,6 @@ from collections.abc import Iterable
 from typing import Final, Literal
 
 from quorate.core.authority.step_context import attestation_of
-from quorate.core.clones import is_clone_instance, working_nodes
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.batch import decide_batch, intent_after
 from quorate.core.failover.decide import decide
 from quorate.core.failover.decision import Decision
@@ -26,6 +23,9 @@ from quorate.core.membership.admission_rules import admission_obstacle
 from quorate.core.membership.quarantine import waiting_in_quarantine
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.outlook import keeps_quorum_without
+from quorate.core.view.clones import is_clone_instance, working_nodes
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, encode, replace
 from quorate.model.base import replace as altered

@@ -10,13 +10,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final, Literal
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import maintenance_reason
 from quorate.core.group_run.commands import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
 from quorate.core.group_run.probation import proven_anywhere
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.core.group_run.run import GroupRun
 from quorate.core.group_run.withdrawal import withdrawal_of
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, replace
 from quorate.model.resources.workload import Assignment, GroupStatus, ResourceState, should_be_online
 

@@ -5,7 +5,7 @@ The statuses of all nodes show with which specs a resource has been online.
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.resources.clones import instance_id, instance_node, stored_id
 from quorate.model.resources.probation import digest_of, is_proven
 from quorate.model.resources.workload import ResourceSpec

@@ -16,11 +16,11 @@ from __future__ import annotations
 from collections import Counter
 from functools import cached_property
 
-from quorate.core.clones import instance_obstacle
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime, FutureTimes
-from quorate.core.unit_control import uncontrolled_unit, units_of
-from quorate.core.unmanaged import unmanaged_obstacle
+from quorate.core.eligibility.unit_control import uncontrolled_unit, units_of
+from quorate.core.group_run.unmanaged import unmanaged_obstacle
+from quorate.core.view.clones import instance_obstacle
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime, FutureTimes
 from quorate.model.base import LocalValue
 from quorate.model.resources.clones import stored_id
 from quorate.model.resources.workload import (

@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from quorate.core.checks import checks_fixed_by_move, is_confirmed
-from quorate.core.clones import is_clone_instance, working_nodes
-from quorate.core.cluster_view import ClusterView
+from quorate.core.eligibility.checks import checks_fixed_by_move, is_confirmed
 from quorate.core.group_run.resource_run import ResourceRun
+from quorate.core.view.clones import is_clone_instance, working_nodes
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
 from quorate.model.resources.clones import instance_id, stored_id
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec, should_be_online

@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Final
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.incidents.interruptions import EndedInterruption, InterruptionRecorder, online_since_s
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.availability import (
     NOT_COUNTED,
     CauseTotal,

@@ -9,7 +9,6 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.incidents.lapses import (
     ResumptionTracker,
@@ -18,6 +17,7 @@ from quorate.core.incidents.lapses import (
     served_after_loss_s,
     stopped_for_s,
 )
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.availability import NOT_COUNTED, Interruption, InterruptionCause
 from quorate.model.base import LocalValue

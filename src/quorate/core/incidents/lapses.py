@@ -9,9 +9,9 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.core.authority.messages import Report
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import timings_of
-from quorate.core.suspend_limits import suspend_obstacle
+from quorate.core.timings.suspend_limits import suspend_obstacle
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import MutableState, replace
 from quorate.model.lapses import PAUSES_KEPT, PAUSES_KEPT_S, LapsesStatus, Pause, Resumption
 from quorate.model.membership import MemberRecord

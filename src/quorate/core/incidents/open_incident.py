@@ -6,10 +6,10 @@ from collections import Counter
 from dataclasses import dataclass, field
 from typing import Final
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.incidents.lapses import exceeded_suspend_limit, kill_reason
 from quorate.core.incidents.timeline import AffectedGroup
-from quorate.core.reasons import node_name, node_title
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name, node_title
 from quorate.model.formatting import join_names, pluralize
 from quorate.model.incident import Incident, IncidentCause, IncidentEntry, IncidentOutcome, PhaseDurations
 from quorate.model.lapses import Resumption

@@ -13,10 +13,10 @@ from collections.abc import Iterable
 from collections.abc import Set as AbstractSet
 from typing import Final
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.incidents.recorder import changed_groups
 from quorate.core.incidents.timeline import AffectedGroup
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import MutableState
 from quorate.model.formatting import readable, seconds

@@ -14,8 +14,6 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
-from quorate.core.clones import is_clone_instance
-from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.limit import counted_failovers, failover_limit
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.group_run.restart_policy import BACKOFF_RESET_S
@@ -30,7 +28,9 @@ from quorate.core.incidents.lapses import (
 from quorate.core.incidents.open_incident import OpenIncident
 from quorate.core.incidents.timeline import AffectedGroup
 from quorate.core.network.discovery import timings_of
-from quorate.core.reasons import format_reason, node_name, proof_sentence
+from quorate.core.view.clones import is_clone_instance
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import format_reason, node_name, proof_sentence
 from quorate.model import keys
 from quorate.model.base import MutableState, replace
 from quorate.model.formatting import pluralize

@@ -6,8 +6,6 @@ that the node is off or that nothing runs on it.
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime
 from quorate.core.failover.decide import decide
 from quorate.core.failover.limit import reason_to_leave
 from quorate.core.failover.maintenance import maintenance_reason
@@ -18,6 +16,8 @@ from quorate.core.membership.versions import incompatibility
 from quorate.core.placement.state import PlacementState
 from quorate.core.quorum.outlook import quorum_summary
 from quorate.core.quorum.votes import LIGHT_VOTERS, has_majority
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime
 from quorate.model.resources.workload import GroupSpec, Reason, wants_online
 
 

@@ -11,14 +11,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from quorate.core.clones import is_clone_instance
-from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.required_proof import groups_that_need_proof
 from quorate.core.membership.node_deletion import cleanup_writes, evicted_node, node_deletion_writes
 from quorate.core.placement.choose import rank_nodes
 from quorate.core.quorum.light_witness_view import light_witness_problem, may_continue_alone
 from quorate.core.quorum.votes import has_majority, majority_of
-from quorate.core.reasons import node_title
+from quorate.core.view.clones import is_clone_instance
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_title
 from quorate.model import keys
 from quorate.model.base import LocalValue
 from quorate.model.messages.message import with_kind

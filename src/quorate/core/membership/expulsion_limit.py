@@ -10,8 +10,8 @@ which nodes may run resources.
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.quarantine import CLOCK_TOLERANCE_S, failures_of, has_uncounted_failure, is_rejoining
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
 
 

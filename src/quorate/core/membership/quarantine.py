@@ -14,7 +14,7 @@ from typing import Final
 
 from quorate.core.authority.messages import Peer, Report
 from quorate.core.authority.step_context import peer_of
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode
 from quorate.model.membership import NodeFailures

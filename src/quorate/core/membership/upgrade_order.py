@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.versions import software_of
+from quorate.core.view.cluster_view import ClusterView
 
 
 def pending_upgrade(view: ClusterView, node: int) -> str:

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from quorate.core.authority.timings import Timings
-from quorate.core.cluster_view import ClusterView
 from quorate.core.quorum.votes import MAX_VOTERS
+from quorate.core.view.cluster_view import ClusterView
 
 NodePair = tuple[int, int]
 """Two nodes, of which the first does not hear the second."""

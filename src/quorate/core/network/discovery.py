@@ -13,7 +13,7 @@ from typing import Final
 
 from quorate.core.authority.heartbeat_intervals import HeartbeatSettings, NodeLocation, PeerTimings, peer_timings_of
 from quorate.core.authority.timings import Timings
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, MutableState, replace
 from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.topology import AdapterStatus, NetworkRole, NetworkSpec

@@ -10,7 +10,7 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Mapping
 
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
 from quorate.model.nodes import NodeSpec
 from quorate.model.topology import AdapterStatus, InterfaceState, NetworkSpec, NetworkState, PathsStatus

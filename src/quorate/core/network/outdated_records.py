@@ -10,8 +10,8 @@ from typing import Final
 
 from quorate.core.authority.messages import Report
 from quorate.core.authority.step_context import peer_of
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.blocked_heartbeats import possibly_down
+from quorate.core.view.cluster_view import ClusterView
 
 SLOW_STOP_S: Final = 2.0
 """If a node has not stopped its resources this many seconds after its lease expired, its own status says so."""

@@ -7,10 +7,10 @@ which it is worse than the best candidate. The same state of the cluster always 
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.placement.filters import eligible_nodes, requirements_of, violated_constraint
 from quorate.core.placement.ranking import PlacementMode, RankingRule, ranking_rules
 from quorate.core.placement.state import PlacementState, node_obstacle
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
 from quorate.model.resources.workload import GroupSpec, Reason
 

@@ -17,14 +17,14 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.checks import missing_label
-from quorate.core.clones import instance_obstacle, serving_nodes
-from quorate.core.missing_types import awaited_type, missing_type, types_to_check
-from quorate.core.occupancy import AFFINITY, ANTI_AFFINITY, ENFORCED_ANTI_AFFINITY
+from quorate.core.eligibility.checks import missing_label
+from quorate.core.eligibility.missing_types import awaited_type, missing_type, types_to_check
+from quorate.core.eligibility.unit_control import missing_unit, units_of
 from quorate.core.placement.readers import reader_obstacle, reads_replicas
 from quorate.core.placement.replicas import replica_obstacle
 from quorate.core.placement.state import EVACUATION_CODES, PlacementState
-from quorate.core.unit_control import missing_unit, units_of
+from quorate.core.view.clones import instance_obstacle, serving_nodes
+from quorate.core.view.occupancy import AFFINITY, ANTI_AFFINITY, ENFORCED_ANTI_AFFINITY
 from quorate.model.base import LocalValue
 from quorate.model.resources.clones import instance_node
 from quorate.model.resources.workload import GroupSpec, Reason, ResourceSpec, wants_online

@@ -12,12 +12,12 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Literal
 
-from quorate.core.checks import check_obstacle, check_rank, check_report
-from quorate.core.occupancy import ANTI_AFFINITY, SPREAD
+from quorate.core.eligibility.checks import check_obstacle, check_rank, check_report
 from quorate.core.placement.filters import affinity_nodes, anti_affinity_conflict, enforces_anti_affinity
 from quorate.core.placement.readers import has_primary, reads_replicas
 from quorate.core.placement.replicas import is_stalled
 from quorate.core.placement.state import PlacementState
+from quorate.core.view.occupancy import ANTI_AFFINITY, SPREAD
 from quorate.model.base import LocalValue
 from quorate.model.resources.workload import GroupSpec, Reason
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.placement.replicas import has_replica
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.resources.workload import GroupSpec, Reason
 
 

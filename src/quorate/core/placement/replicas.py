@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.replication.durability import DurabilityPolicy
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.resources.replication import Lag, ReplicaStatus, ReplicationRecord
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec

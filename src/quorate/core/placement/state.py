@@ -11,8 +11,8 @@ from collections.abc import Iterable, Mapping
 from functools import cached_property
 from typing import Final
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.occupancy import NodeLoad, Occupancy, allocation_of, allocation_on
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.occupancy import NodeLoad, Occupancy, allocation_of, allocation_on
 from quorate.model.fault_domains import KINDS, FaultDomainKind
 from quorate.model.nodes import NodeSpec
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, SeparationLevel

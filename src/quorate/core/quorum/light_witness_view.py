@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_title
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_title
 from quorate.model.quorum.configuration import LIGHT_KINDS
 from quorate.model.quorum.light_witness import BOTH, CLOSED
 

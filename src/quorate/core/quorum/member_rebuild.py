@@ -10,7 +10,7 @@ from collections.abc import Collection
 from typing import Final
 
 from quorate.core.authority.messages import Heard
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.member_log import MemberLog

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.quorum.light_witness_view import light_witness_problem, may_continue_alone
 from quorate.core.quorum.votes import failure_tolerance, has_majority, majority_of
-from quorate.core.reasons import node_name, node_title
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name, node_title
 from quorate.model.base import LocalValue
 from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER
 

@@ -7,8 +7,8 @@ and the node votes again after its next start.
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
 from quorate.core.quorum.votes import has_majority
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.quorum.configuration import QUORUM_VOTER
 
 

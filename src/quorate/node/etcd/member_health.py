@@ -19,7 +19,6 @@ from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError, NoResponse, NotSent
 from quorate.adapters.process.proc import start_time_ticks
-from quorate.core.member_timings import is_profile_changing, wanted_election_ms
 from quorate.core.quorum.member_health import (
     MemberHealth,
     compare_data,
@@ -29,6 +28,7 @@ from quorate.core.quorum.member_health import (
     port_in_use_message,
 )
 from quorate.core.quorum.member_rollback import LogAhead, OlderLog
+from quorate.core.timings.member_timings import is_profile_changing, wanted_election_ms
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.problems import Problem, error

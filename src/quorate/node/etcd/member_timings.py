@@ -1,10 +1,15 @@
-"""Restart this node's etcd member with the timings of another profile (`core.member_timings`)."""
+"""Restart this node's etcd member with the timings of another profile (`core.timings.member_timings`)."""
 
 from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.member_timings import is_profile_changing, is_profile_settled, must_restart, wanted_election_ms
+from quorate.core.timings.member_timings import (
+    is_profile_changing,
+    is_profile_settled,
+    must_restart,
+    wanted_election_ms,
+)
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Put, guard

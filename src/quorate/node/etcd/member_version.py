@@ -13,9 +13,9 @@ from typing import Final
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable, parse_versions
 from quorate.adapters.etcd.program import EtcdMissing
-from quorate.core.member_timings import has_majority_without, is_profile_changing
 from quorate.core.membership.etcd_versions import etcd_versions, installed_etcd_problems
 from quorate.core.membership.versions import software_of
+from quorate.core.timings.member_timings import has_majority_without, is_profile_changing
 from quorate.model.base import encode, replace
 from quorate.model.etcd_versions import EtcdReport, numbers
 from quorate.model.quorum.configuration import MEMBER_NAME

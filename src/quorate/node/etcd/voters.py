@@ -13,12 +13,12 @@ from typing import Final
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.adapters.etcd.messages import Member
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.cluster_view import ClusterView
 from quorate.core.quorum import votes
 from quorate.core.quorum.light_witness_view import gives_up_vote, is_evicted_and_down, loses_member
 from quorate.core.quorum.outlook import forced_out_voters, storage_vote_obstacle
 from quorate.core.quorum.vote_of_stopping_node import gives_up_vote_when_stopping
 from quorate.core.quorum.votes import NodeVote, StoreMember, VoteState
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.nodes import NodeSpec

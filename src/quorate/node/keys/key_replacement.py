@@ -1,6 +1,6 @@
 """Rotate the keys that all nodes share on this node, step by step (decision 0151).
 
-`core.key_rotation` decides which node takes the next step, and the coordinator's task records that.
+`core.housekeeping.key_rotation` decides which node takes the next step, and the coordinator's task records that.
 `node.keys.key_files` writes the files. A node that was off during a replacement cannot read the store with its old
 certificate, so it requests the current keys from other nodes.
 
@@ -17,7 +17,7 @@ from typing import Final
 
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.single_node_lease import SINGLE_NODE_LEASE_S, depends_on_store
-from quorate.core.key_rotation import (
+from quorate.core.housekeeping.key_rotation import (
     ConflictingKeys,
     key_generation,
     key_holders,

@@ -17,7 +17,7 @@ from quorate.core.authority.messages import Report
 from quorate.core.authority.timings import Timings
 from quorate.core.network.paths import PathState
 from quorate.core.quorum.member_health import parse_fsync_metrics
-from quorate.core.reasons import node_name
+from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import StorageKind

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.resources.workload import Assignment
 from quorate.node.log import log
 from quorate.runtime.clock import boot_time_s

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 
+from quorate.core.failover.leftovers import disk_resources, may_use_disk
 from quorate.core.group_run import UpdateSpec
-from quorate.core.leftovers import disk_resources, may_use_disk
 from quorate.core.placement.replicas import possible_nodes
-from quorate.core.reasons import node_name
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.resources.agents import is_agent
 from quorate.model.resources.clones import instance_id, instance_node, stored_id

@@ -21,7 +21,7 @@ from functools import partial
 from pathlib import Path
 
 from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffline, UpdateSpec
-from quorate.core.program_locks import ProgramLocks
+from quorate.core.programs.program_locks import ProgramLocks
 from quorate.core.replication.adoption import Adopt
 from quorate.core.replication.durability import ActiveSetting, UseSetting
 from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuild, ReplicaState, Seal

@@ -8,8 +8,8 @@ import secrets
 from quorate.adapters.etcd.client import EtcdClient
 from quorate.adapters.etcd.store import EtcdStore
 from quorate.core.authority.membership import Membership
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import timings_of
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.etcd_versions import EtcdReport
 from quorate.model.problems import Refused

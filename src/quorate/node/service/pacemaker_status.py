@@ -9,8 +9,8 @@ from collections.abc import Collection, Iterator
 from typing import Final
 from xml.sax.saxutils import quoteattr
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue
 from quorate.model.resources.agents import agent_instance
 from quorate.model.resources.workload import ResourceSpec

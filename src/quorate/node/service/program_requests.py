@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterable
 from typing import Final
 
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.core.group_data import name_problem
-from quorate.core.program_locks import MAX_LOCKS, ProgramLocks
+from quorate.core.programs.group_data import name_problem
+from quorate.core.programs.program_locks import MAX_LOCKS, ProgramLocks
 from quorate.model.base import CorruptData, decode
 from quorate.model.problems import error
 from quorate.model.resources.workload import ResourceSpec

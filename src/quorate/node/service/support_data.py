@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.control.execution.secret_values import SecretHolder, secret_binding
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Refused, error, quoted
 from quorate.model.resources.clones import stored_id

@@ -23,7 +23,7 @@ from quorate.control.execution.change import ChangeContext
 from quorate.control.execution.names import name_problems, name_taken, unknown_name
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.core.authority.timings import PROFILES
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
 from quorate.model.common_properties.cluster import ADDRESS

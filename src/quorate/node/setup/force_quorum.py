@@ -33,8 +33,8 @@ from quorate.adapters.etcd.store import EtcdStore
 from quorate.adapters.kernel.routes import Routes
 from quorate.core.authority.forced_epoch import forced_epoch
 from quorate.core.authority.timings import PROFILES
-from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.quarantine import failures_of
+from quorate.core.view.cluster_view import ClusterView
 from quorate.files.paths import fsync_directory
 from quorate.model import keys
 from quorate.model.base import MutableState, encode, replace

@@ -1,6 +1,6 @@
 """Record and send alerts while this node is the coordinator (decision 0195).
 
-`core.alerts` decides what is an alert and who gets it. A message is sent after its alert was recorded, and the result
+`core.alerts.cluster_alerts` decides what is an alert and who gets it. A message is sent after its alert was recorded, and the result
 is then added to the record. If this node is lost in between, the next coordinator sends the message again.
 
 Each receiver gets its messages in order, and independently of the others. Nothing else in the daemon waits for this
@@ -15,7 +15,7 @@ from typing import Final
 
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.control.execution.secret_values import decrypt_secrets
-from quorate.core.alerts import AlertTracker, Phase, due_messages, surplus_alerts, with_result
+from quorate.core.alerts.cluster_alerts import AlertTracker, Phase, due_messages, surplus_alerts, with_result
 from quorate.core.authority.authority_view import Versioned
 from quorate.model import keys
 from quorate.model.alerts import Alert, AlertReceiver

@@ -1,6 +1,6 @@
 """Take scheduled backups on the coordinator (decision 0074).
 
-`core.backup_schedule` decides when a backup is due, and `control.backup` decides what it contains.
+`core.housekeeping.backup_schedule` decides when a backup is due, and `control.backup` decides what it contains.
 
 One record in the store has the result of the latest scheduled backup. Its write is guarded by the previous result and
 by the coordinator's record, so if two nodes both believe that they coordinate, only one writes it. The file is written
@@ -19,8 +19,8 @@ from typing import Final
 
 from quorate.adapters.backup_files import remove_old_backups, scheduled_name, write_backup
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.backup_schedule import is_due
-from quorate.core.reasons import node_name
+from quorate.core.housekeeping.backup_schedule import is_due
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.backup.archive import BackupArchive, BackupStatus
 from quorate.model.base import encode, replace

@@ -13,7 +13,7 @@ from __future__ import annotations
 from typing import Final, Literal
 
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.backup.checkpoint import CHUNK_BYTES, CheckpointState
 from quorate.model.base import CorruptData, LocalValue, decode, encode, replace

@@ -7,7 +7,7 @@ import contextlib
 from typing import Final
 
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.check_evaluator import CheckEvaluator
+from quorate.core.eligibility.check_evaluator import CheckEvaluator
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.checks import CheckReport, CheckSpec

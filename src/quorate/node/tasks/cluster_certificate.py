@@ -11,7 +11,7 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.control.cluster.certificate import certificate_names, certificate_record, needs_new_certificate
-from quorate.core.core_group import cluster_addresses
+from quorate.core.view.core_group import cluster_addresses
 from quorate.model import keys
 from quorate.model.base import encode
 from quorate.model.cluster_certificate import BINDING

@@ -29,7 +29,7 @@ from quorate.core.fencing.targets import (
     is_unchanged,
     wait_before_fencing_s,
 )
-from quorate.core.reasons import node_name
+from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode
 from quorate.model.fencing import FenceAction, FenceAttempt, FenceDevice

@@ -14,8 +14,8 @@ from collections.abc import Callable
 from typing import Final, Literal
 
 from quorate.control.execution.lookup import find_node
-from quorate.core.cluster_view import ClusterView
-from quorate.core.group_data import write_attribute, write_key
+from quorate.core.programs.group_data import write_attribute, write_key
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import MutableState, encode
 from quorate.model.problems import Problem, error, quoted

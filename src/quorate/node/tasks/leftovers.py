@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from quorate.core.leftovers import resources_to_probe
+from quorate.core.failover.leftovers import resources_to_probe
 from quorate.files.start_markers import noted_resources
 from quorate.model import keys
 from quorate.node.context import NodeContext

@@ -1,6 +1,6 @@
 """Send an alert from this node if the cluster cannot record one (decision 0275).
 
-`core.local_alerts` makes the decisions. A failed disk can be the cause of the alert. So files are accessed only between
+`core.alerts.local_alerts` makes the decisions. A failed disk can be the cause of the alert. So files are accessed only between
 rounds, with a short timeout, and messages use only what is in memory.
 """
 
@@ -15,8 +15,8 @@ from typing import Final
 from quorate.adapters.encryption import Keyring
 from quorate.control.local_time import format_moment
 from quorate.control.queries.stale_data import STALE_AFTER_S, STORE_OUTAGE_CODES
-from quorate.core.alerts import Phase, alert_of, with_result
-from quorate.core.local_alerts import START_HOLD_S, LocalAlerts, describe_local_state, has_coordinator, is_sender
+from quorate.core.alerts.cluster_alerts import Phase, alert_of, with_result
+from quorate.core.alerts.local_alerts import START_HOLD_S, LocalAlerts, describe_local_state, has_coordinator, is_sender
 from quorate.model import keys
 from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.base import CorruptData, decode, encode, replace

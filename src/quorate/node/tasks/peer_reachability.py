@@ -11,8 +11,8 @@ import asyncio
 from typing import Final
 
 from quorate.adapters.etcd.errors import EtcdError, NoResponse, NotSent
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.blocked_heartbeats import BlockedPairTimers, path_report_delay_s
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.problems import Problem, error
 from quorate.node.context import NodeContext
 from quorate.runtime.clock import boot_time_s

@@ -1,6 +1,6 @@
 """Delete old audit records with their previous values, and used tokens, on the coordinator (decision 0073).
 
-`core.history_retention` decides what may be deleted. An audit record and its previous values are deleted in one
+`core.housekeeping.history_retention` decides what may be deleted. An audit record and its previous values are deleted in one
 transaction, which also records up to which revision the history is gone. Each deletion is guarded by the coordinator's
 record. A failed one is retried an hour later.
 """
@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 from typing import Final
 
-from quorate.core.history_retention import HistoryRef, records_to_delete, tokens_to_delete
+from quorate.core.housekeeping.history_retention import HistoryRef, records_to_delete, tokens_to_delete
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode
 from quorate.model.enrolment import TokenRecord

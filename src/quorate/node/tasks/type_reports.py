@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.control.execution.resource_types import TypeCatalogue
-from quorate.core.missing_types import type_report
+from quorate.core.eligibility.missing_types import type_report
 from quorate.files.paths import write_file
 from quorate.model import keys
 from quorate.model.base import replace

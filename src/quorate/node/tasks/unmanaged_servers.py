@@ -12,8 +12,8 @@ import signal
 from collections.abc import Mapping
 from typing import Final
 
-from quorate.core.leftovers import is_in_maintenance
-from quorate.core.unmanaged import Action, LeaseState, server_problems, servers_report, vm_action
+from quorate.core.failover.leftovers import is_in_maintenance
+from quorate.core.group_run.unmanaged import Action, LeaseState, server_problems, servers_report, vm_action
 from quorate.files.processes import send_signal
 from quorate.model import keys
 from quorate.model.base import CorruptData, Value, decode, encode, replace

@@ -16,10 +16,10 @@ from quorate.control.groups.group import start_group
 from quorate.control.groups.move import move_group
 from quorate.control.nodes.confirm_off import confirm_off
 from quorate.control.queries.status import cluster_status
-from quorate.core.alerts import START_HOLD_S, AlertTracker
+from quorate.core.alerts.cluster_alerts import START_HOLD_S, AlertTracker
 from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
-from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.watchdog_proof import watchdog_timeout_s
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.alerts import Alert
 from quorate.schema.groups import MoveRequest
 from quorate.schema.nodes import ConfirmOffRequest

@@ -10,9 +10,9 @@ from typing import Final
 
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction
 from quorate.control.nodes.evict import evict_node
-from quorate.core.cluster_view import ClusterView
 from quorate.core.membership.eviction_steps import EvictionCommit, next_eviction_step
 from quorate.core.membership.quarantine import quarantine_of
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace
 from quorate.model.problems import Problem, Refused

@@ -12,14 +12,14 @@ from collections.abc import Callable
 from quorate.control.local_time import decision_time_at
 from quorate.core.authority import purposes
 from quorate.core.authority.step_context import CommitRequest, Outcome, Responded
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import DecisionTime, FutureTimes
 from quorate.core.failover.batch import decide_batch, intent_after
 from quorate.core.failover.cold_start import forming_record
 from quorate.core.failover.decision import Decision, DecisionResult
 from quorate.core.failover.maintenance import next_node_maintenance_end_s
 from quorate.core.placement.filters import incompatible_groups
 from quorate.core.placement.state import PlacementState
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import DecisionTime, FutureTimes
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
@@ -174,7 +174,7 @@ class _Transaction:
 class NodeUptimes:
     """Remembers when this coordinator first saw each node up or joining.
 
-    Some delays of groups count from these times (`core.decision_time`). A new coordinator begins to count again, which
+    Some delays of groups count from these times (`core.view.decision_time`). A new coordinator begins to count again, which
     only delays some decisions.
     """
 

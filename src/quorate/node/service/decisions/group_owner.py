@@ -11,8 +11,7 @@ from collections.abc import Callable
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import CommitRequest, Outcome, Responded
-from quorate.core.clones import is_clone_instance
-from quorate.core.cluster_view import ClusterView
+from quorate.core.eligibility.unit_control import uncontrolled_unit, units_of
 from quorate.core.failover.hanging_disk import RESET_DELAY_S, may_reset_for
 from quorate.core.failover.maintenance import maintenance_end_s, maintenance_reason
 from quorate.core.group_run import GroupRun
@@ -20,10 +19,11 @@ from quorate.core.group_run.durations import last_durations
 from quorate.core.group_run.probation import proven_anywhere
 from quorate.core.group_run.resource_maintenance import next_resource_maintenance_end_s, resources_in_maintenance
 from quorate.core.group_run.start_order import StartOrder
+from quorate.core.group_run.unmanaged import unmanaged_obstacle
 from quorate.core.group_run.withdrawal import ingress_resources, withdrawal_of
 from quorate.core.placement.choose import rank_nodes
-from quorate.core.unit_control import uncontrolled_unit, units_of
-from quorate.core.unmanaged import unmanaged_obstacle
+from quorate.core.view.clones import is_clone_instance
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import Guard, Put, Unchanged, guard

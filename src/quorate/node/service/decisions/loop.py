@@ -23,8 +23,6 @@ from quorate.core.authority.step_context import (
     RuleNote,
     Unknown,
 )
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import FutureTimes
 from quorate.core.failover.replica_reports import replicated_resource
 from quorate.core.fencing.watchdog_proof import WatchdogTimers
 from quorate.core.group_run import BringOnline, GroupRun
@@ -37,7 +35,9 @@ from quorate.core.membership.versions import functional_level
 from quorate.core.network.blocked_heartbeats import path_report_delay_s
 from quorate.core.network.paths import PathState
 from quorate.core.replication.replica import ReplicaState
-from quorate.core.suspend_limits import SuspendLimitTracker, update_suspended
+from quorate.core.timings.suspend_limits import SuspendLimitTracker, update_suspended
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import FutureTimes
 from quorate.model import keys
 from quorate.model.base import encode, replace
 from quorate.model.records import KeyValue, Position, Put, StoreSnapshot, Unchanged, WatchEvent

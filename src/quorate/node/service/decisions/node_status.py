@@ -11,8 +11,8 @@ from collections.abc import Callable, Sequence
 from quorate.core.authority import purposes
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.authority.step_context import CommitRequest
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.paths import PathState
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, encode
 from quorate.model.lapses import LapsesStatus

@@ -11,7 +11,6 @@ from typing import Final
 
 from quorate.core.authority import purposes
 from quorate.core.authority.step_context import CommitRequest, Outcome, Responded
-from quorate.core.cluster_view import ClusterView
 from quorate.core.failover.initial_data import initial_data_obstacle
 from quorate.core.failover.replica_reports import replica_statuses
 from quorate.core.placement.replicas import durability_policy_of, has_replica, replica_nodes
@@ -37,6 +36,7 @@ from quorate.core.replication.replica import (
     may_promote,
     replica_step,
 )
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.records import CommitResult, Put, Unchanged, guard

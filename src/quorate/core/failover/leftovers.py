@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from quorate.core.cluster_view import ClusterView
+from quorate.core.eligibility.unit_control import why_stop_is_needed
 from quorate.core.failover.maintenance import find_maintenance
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
-from quorate.core.unit_control import why_stop_is_needed
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.resources.agents import is_agent
 from quorate.model.resources.clones import instance_id, stored_id
 from quorate.model.resources.workload import ResourceSpec, should_be_online

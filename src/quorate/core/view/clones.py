@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Literal
 
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.resources.clones import AT, instance_id, instance_node, stored_id
 from quorate.model.resources.workload import GroupSpec, Reason, should_be_online, wants_online
 

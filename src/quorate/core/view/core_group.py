@@ -5,7 +5,7 @@ They are resources of the core group. One is the cluster property `address`; adm
 
 from __future__ import annotations
 
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.resources.workload import CORE_ADDRESS, CORE_GROUP
 
 

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Final, Literal
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.decision_time import MAX_CLOCK_SKEW_S
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.decision_time import MAX_CLOCK_SKEW_S
+from quorate.core.view.reasons import node_name
 from quorate.model.alerts import INCIDENT, Alert, AlertReceiver, AlertSeverity, Delivery
 from quorate.model.base import MutableState, replace
 from quorate.model.incident import Incident

@@ -6,7 +6,7 @@ A label is a hard constraint. A check only ranks the nodes, so it can never leav
 from __future__ import annotations
 
 from quorate.core.authority.authority_view import Versioned
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.checks import CheckReport
 from quorate.model.resources.workload import GroupSpec, Reason
 

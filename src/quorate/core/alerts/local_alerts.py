@@ -6,9 +6,9 @@ import shlex
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final
 
-from quorate.core.alerts import MAX_TRIES, RESOLVE_AFTER_S, Phase, is_due, passes_filters
+from quorate.core.alerts.cluster_alerts import MAX_TRIES, RESOLVE_AFTER_S, Phase, is_due, passes_filters
 from quorate.core.authority.messages import Heard, Report
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.alerts import CANNOT_REPORT, Alert, AlertReceiver, Delivery
 from quorate.model.base import Value, replace
 from quorate.model.formatting import join_names

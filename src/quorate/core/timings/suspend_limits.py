@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from quorate.core.authority.messages import GroupLimit, Report, SuspendLimits
-from quorate.core.cluster_view import ClusterView
 from quorate.core.fencing.required_proof import required_level
 from quorate.core.network.outdated_records import nodes_without_lease, silent_nodes, stuck_stopping_nodes
 from quorate.core.placement.replicas import has_replica
+from quorate.core.view.cluster_view import ClusterView
 
 
 def suspend_obstacle(view: ClusterView, group: str) -> str:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final, Literal
 
-from quorate.core.cluster_view import ClusterView
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Severity, error, warning
 from quorate.model.resources.unmanaged import MACHINE_TYPE, ServersStatus

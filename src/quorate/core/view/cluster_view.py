@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from typing import Final, TypeVar
 
 from quorate.core.authority.authority_view import AuthorityView, Versioned
-from quorate.core.occupancy import Occupancy, allocation_of
+from quorate.core.view.occupancy import Occupancy, allocation_of
 from quorate.model import keys
 from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.backup.archive import BackupStatus
@@ -160,7 +160,7 @@ class ClusterView:
         self.checks: dict[str, Versioned[CheckSpec]] = {}
         """The checks, by name in lower case."""
         self.check_reports: dict[str, dict[int, Versioned[CheckReport]]] = {}
-        """Each node's last result of a check, by check and node. `core.checks` decides which are still valid."""
+        """Each node's last result of a check, by check and node. `core.eligibility.checks` decides which are still valid."""
         self.fence_devices: dict[str, Versioned[FenceDevice]] = {}
         self.fence_histories: dict[int, Versioned[FenceHistory]] = {}
         self.fault_domains: Versioned[FaultDomainTree] | None = None

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.shared_keys import KEY_STEPS, KeyRotation, KeyStatus, NodeKeys, split_pem_bundle

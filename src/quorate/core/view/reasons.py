@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable
 from typing import Final
 
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.formatting import pluralize, readable, state_phrase
 from quorate.model.messages.message import filled, with_kind
 from quorate.model.messages.reasons import CAUSES, PROOFS, REASONS

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.resources.type_reports import TypesStatus
 from quorate.model.resources.workload import Reason, ResourceSpec
 

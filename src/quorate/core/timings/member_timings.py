@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from quorate.core.authority.step_context import lease_times_of
 from quorate.core.authority.timings import PROFILES
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import timings_of
 from quorate.core.quorum.votes import has_majority
+from quorate.core.view.cluster_view import ClusterView
 
 
 def wanted_election_ms(view: ClusterView) -> int:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.fault_domains import KINDS, FaultDomain, FaultDomainKind, FaultDomainTree
 from quorate.model.nodes import NodeSpec
 

@@ -5,8 +5,8 @@ A node writes its result only if the state has changed, or if a group on another
 
 from __future__ import annotations
 
-from quorate.core.checks import check_report
-from quorate.core.cluster_view import ClusterView
+from quorate.core.eligibility.checks import check_report
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.checks import CheckReport, CheckSpec, CheckState
 

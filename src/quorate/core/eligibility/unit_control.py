@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from quorate.core.cluster_view import ClusterView
+from quorate.core.view.cluster_view import ClusterView
 from quorate.model.resources.clones import instance_node
 from quorate.model.resources.units import UnitState, unit_of
 from quorate.model.resources.workload import Assignment, Reason, ResourceSpec

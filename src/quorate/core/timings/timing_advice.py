@@ -8,10 +8,10 @@ from typing import Final
 
 from quorate.core.authority.heartbeat_intervals import LOCALITIES, Locality, locality_of
 from quorate.core.authority.timings import MAX_LEASE_S, PROFILES, Timings
-from quorate.core.cluster_view import ClusterView
 from quorate.core.network.discovery import heartbeat_settings_of, locations_of, networks_without_heartbeats
 from quorate.core.quorum.votes import has_majority
-from quorate.core.reasons import node_name
+from quorate.core.view.cluster_view import ClusterView
+from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
 from quorate.model.lapses import PAUSES_KEPT_S
 from quorate.model.nodes import ClusterSpec

@@ -1,0 +1,1 @@
+"""Decide which alerts to send, with and without the cluster database."""

@@ -1,0 +1,1 @@
+"""Derive timings from the configuration: takeover bounds, suspension limits and those of etcd."""

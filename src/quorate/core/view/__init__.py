@@ -1,0 +1,1 @@
+"""The cache of the cluster database, and what every policy derives from it."""
