@@ -26,7 +26,7 @@ from quorate.lab.plan import CLIENT_NETWORK, SHARED_DIRECTORY, SHARED_POINT
 from quorate.lab.scenario import ADDRESS, PORT, Scenario, group_processes, prefer_own_programs
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.workload import ALL_INSTANCES
 from quorate.runtime.clock import boot_time_s
 

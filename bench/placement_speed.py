@@ -16,8 +16,8 @@ from figures import exit_status, report, sized
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, decode, encode, replace
-from quorate.model.membership import CoordinatorRecord, MemberRecord
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import KeyValue, Position, Put, WatchEvent
 from quorate.model.resources.workload import (
     GroupIntent,

@@ -18,7 +18,7 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.problems import Problem
 
 STATUS_S, STILL_S = 3.0, 0.200

@@ -27,7 +27,7 @@ from inputs import run
 from libraries import copy_libraries
 
 from quorate.adapters.etcd.program import find_binary
-from quorate.model.etcd_versions import MIN_BEFORE_UPGRADE, format_version, numbers
+from quorate.model.quorum.etcd_versions import MIN_BEFORE_UPGRADE, format_version, numbers
 from quorate.node.etcd.release_check import check_version, parse_version
 
 FINAL: Final = "/usr/lib/quorate/package"

@@ -12,7 +12,7 @@ from collections import Counter
 from typing import Final, get_args
 
 from quorate.model.base import MutableState, field
-from quorate.model.incident import IncidentCause, PhaseDurations
+from quorate.model.monitoring.incident import IncidentCause, PhaseDurations
 
 BUCKETS_S: Final = (0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0, 300.0)
 """Upper bounds of the histogram buckets, in seconds."""

@@ -20,7 +20,7 @@ from servers.unfriendly_server import UnfriendlyServer, dripping, flooding
 
 from quorate.adapters import alerts
 from quorate.adapters.alerts import RealAlertSender
-from quorate.model.alerts import AlertReceiver
+from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.ports.alerts import AlertMessage
 from quorate.runtime.overriding import override
 from quorate.runtime.proxy import URL_VARIABLE

@@ -23,7 +23,7 @@ from quorate.core.network.paths import PathState
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.node.config.paths import FilePaths
 from quorate.node.witness import member_age
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from in_memory.two_nodes import TwoNodes
 
 from quorate.client import open_cluster
-from quorate.model.enrolment import EnrolmentRequest
+from quorate.model.cluster.enrolment import EnrolmentRequest
 from quorate.schema.probes import JoiningCheck, JoiningResponse, ProbePlan, Target
 
 

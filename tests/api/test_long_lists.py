@@ -11,7 +11,7 @@ from in_memory.node_in_memory import NodeInMemory
 from servers.rest_server import SITE, codes, rest_server
 
 from quorate.model import keys
-from quorate.model.incident import Incident
+from quorate.model.monitoring.incident import Incident
 
 
 @pytest.fixture

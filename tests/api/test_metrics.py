@@ -23,8 +23,8 @@ from quorate.core.authority.messages import Heard, Peer, Report
 from quorate.core.network.paths import PathState
 from quorate.model import keys
 from quorate.model.backup.archive import BackupStatus
-from quorate.model.checks import CheckReport, CheckSpec
-from quorate.model.incident import PhaseDurations
+from quorate.model.cluster.checks import CheckReport, CheckSpec
+from quorate.model.monitoring.incident import PhaseDurations
 from quorate.model.resources.replication import BackupTimes, Lag
 from quorate.runtime.clock import boot_time_s
 from quorate.schema.groups import MaintenanceRequest

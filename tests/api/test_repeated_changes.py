@@ -14,8 +14,8 @@ from servers.rest_server import ME, SITE, Rest, codes, rest_server
 from quorate.api.routes import ROUTES, Route
 from quorate.model import keys
 from quorate.model.base import Value
-from quorate.model.change_id import create_change_id
-from quorate.model.enrolment import AuditRecord
+from quorate.model.cluster.enrolment import AuditRecord
+from quorate.model.history.change_id import create_change_id
 from quorate.schema.changes import SeveralChanges
 
 CHECKED_FIRST = {"/v1/cluster/certificate"}

@@ -24,11 +24,11 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.files.mounts import Mount
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import MemberRecord
-from quorate.model.nodes import NodeIntent
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.nodes import NodeIntent
+from quorate.model.cluster.versions import Software
 from quorate.model.problems import error
 from quorate.model.resources.workload import Assignment, GroupStatus, ResourceStatus
-from quorate.model.versions import Software
 
 NAMELESS = b'{"nam": 1, "preferred_owners": "x"}'
 

@@ -24,7 +24,7 @@ from quorate.api.routes import (
 from quorate.control.execution import executor
 from quorate.control.execution.access import Role, local_caller
 from quorate.model import keys
-from quorate.model.shared_keys import KeyRotation
+from quorate.model.security.shared_keys import KeyRotation
 
 
 @pytest.fixture

@@ -22,10 +22,10 @@ from quorate.control.execution.executor import execute, new_change_context
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import encode
+from quorate.model.cluster.versions import LOWEST_RELEASE, RELEASE, VERSION
 from quorate.model.records import Delete, Put
-from quorate.model.sessions import Password
-from quorate.model.users import UserCertificate
-from quorate.model.versions import LOWEST_RELEASE, RELEASE, VERSION
+from quorate.model.security.sessions import Password
+from quorate.model.security.users import UserCertificate
 from quorate.wire.join_token import decode_token
 
 PASSWORD = {"password": "correct horse battery", "role": "administrator"}

@@ -12,7 +12,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from servers.rest_server import codes
 
 from quorate.api.listeners.server import ApiServer
-from quorate.model.change_id import create_change_id
+from quorate.model.history.change_id import create_change_id
 
 APP = {"command_line": "/bin/sleep 9", "user": "root"}
 SERVICE: list[dict[str, Any]] = [

@@ -26,9 +26,9 @@ from quorate.control.cluster.sessions import MAX_SESSIONS
 from quorate.control.execution import executor
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.log_rate_limit import MAX_LINES
-from quorate.model.sessions import IDLE_TIMEOUT_S, LINK_TTL_S, SESSION_TTL_S
-from quorate.model.users import UserCertificate
+from quorate.model.security.sessions import IDLE_TIMEOUT_S, LINK_TTL_S, SESSION_TTL_S
+from quorate.model.security.users import UserCertificate
+from quorate.model.text.log_rate_limit import MAX_LINES
 from quorate.wire.backup_archive import read_archive
 
 PASSWORD = "correct horse battery"

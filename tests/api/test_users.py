@@ -33,11 +33,11 @@ from quorate.control.cluster.users import MAX_CERTIFICATES
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import decode, replace
-from quorate.model.nodes import EvictedNode
+from quorate.model.cluster.nodes import EvictedNode
 from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumSpec
 from quorate.model.quorum.witness_host import EnrolledWitness, WitnessKeys, WitnessLog
-from quorate.model.shared_keys import KeyStatus
-from quorate.model.users import UserCertificate
+from quorate.model.security.shared_keys import KeyStatus
+from quorate.model.security.users import UserCertificate
 from quorate.node.config.paths import FilePaths
 from quorate.schema.cluster import KeysResponse
 from quorate.schema.objects import WhoAmI

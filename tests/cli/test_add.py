@@ -14,7 +14,7 @@ import pytest
 from in_memory.command_line import CommandLine
 
 from quorate.model import keys
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.replication import ReplicaStatus
 from quorate.output.service_templates import TEMPLATES, Template, equivalent_command
 

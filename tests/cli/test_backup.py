@@ -10,7 +10,7 @@ from in_memory.command_line import CommandLine
 
 from quorate.control.execution.secret_values import decrypt_secrets
 from quorate.model import keys
-from quorate.model.fencing import FenceDevice
+from quorate.model.cluster.fencing import FenceDevice
 from quorate.wire.backup_archive import read_archive
 
 

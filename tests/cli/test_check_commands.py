@@ -12,7 +12,7 @@ from in_memory.command_line import CommandLine, command_line
 from quorate.cli.exit_statuses import Exit
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.checks import CheckReport
+from quorate.model.cluster.checks import CheckReport
 from quorate.model.records import Put
 from quorate.model.resources.workload import Assignment
 

@@ -11,7 +11,7 @@ from foreign_configurations import USUAL_CIB, USUAL_KEEPALIVED
 from in_memory.command_line import CommandLine
 
 from quorate.model import keys
-from quorate.model.topology import NetworkSpec
+from quorate.model.cluster.topology import NetworkSpec
 from quorate.wire.configuration_file import read_file
 
 WEB = """

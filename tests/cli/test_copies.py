@@ -17,7 +17,7 @@ from quorate.core.forecast.simulate_owner import has_nothing_to_do, simulate_ass
 from quorate.core.view.clones import working_nodes
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.workload import Reason, ResourceStatus
 from quorate.node.service.decisions.coordinator import Coordinator
 

@@ -12,12 +12,12 @@ from quorate.cli.main import main
 from quorate.control.backup.backup import build_archive
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace
-from quorate.model.fencing import FenceDevice
-from quorate.model.membership import CoordinatorRecord, MemberRecord
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.fencing import FenceDevice
+from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.records import KeyValue, Position, StoreSnapshot
 from quorate.model.resources.workload import Assignment, GroupIntent, GroupSpec, ResourceSpec
-from quorate.model.secret import Secret
+from quorate.model.security.secret import Secret
 from quorate.node.config.paths import FilePaths
 from quorate.wire.backup_archive import entry_lines, read_archive, write_archive
 

@@ -13,14 +13,14 @@ from own_user import OWN_USER
 from quorate.core.network.discovery import discover
 from quorate.model import keys
 from quorate.model.base import Value
-from quorate.model.drills import Drill
-from quorate.model.incident import Incident
-from quorate.model.membership import MemberRecord, SuspicionRecord
+from quorate.model.cluster.drills import Drill
+from quorate.model.cluster.membership import MemberRecord, SuspicionRecord
+from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus
+from quorate.model.cluster.versions import Software
+from quorate.model.monitoring.incident import Incident
 from quorate.model.resources.registered_type import RegisteredType
-from quorate.model.sessions import ConsoleSession
-from quorate.model.topology import AdaptersStatus, AdapterStatus
-from quorate.model.users import UserCertificate
-from quorate.model.versions import Software
+from quorate.model.security.sessions import ConsoleSession
+from quorate.model.security.users import UserCertificate
 
 OTHERWISE = {
     "cluster backup",  # only adds a line to the history

@@ -13,8 +13,8 @@ from in_memory.console_browser import add_past
 from in_memory.lossy_networks import add_networks
 
 from quorate.model import keys
-from quorate.model.fencing import FenceAttempt, FenceHistory
-from quorate.model.incident import Incident
+from quorate.model.cluster.fencing import FenceAttempt, FenceHistory
+from quorate.model.monitoring.incident import Incident
 from quorate.model.quorum.configuration import QuorumSpec
 
 PROGRAM: Final = "--set command_line=/bin/true --set user=root"

@@ -13,8 +13,8 @@ from quorate.cli.main import main
 from quorate.cli.suggestions import ELSEWHERE
 from quorate.core.membership.quarantine import quarantine_threshold
 from quorate.model import keys
-from quorate.model.amounts import format_amount, parse_amount
-from quorate.model.membership import MemberRecord, NodeFailures
+from quorate.model.cluster.membership import MemberRecord, NodeFailures
+from quorate.model.text.amounts import format_amount, parse_amount
 
 
 @pytest.mark.parametrize(

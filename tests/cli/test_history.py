@@ -8,7 +8,7 @@ import re
 from in_memory.command_line import CommandLine
 
 from quorate.model import keys
-from quorate.model.planned_moves import MovedGroup, PlannedMoves
+from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
 from quorate.model.records import Put
 
 

@@ -9,7 +9,7 @@ from in_memory.command_line import CommandLine
 from quorate.control.history.incident_notes import MAX_CHARACTERS, MAX_NOTES
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.incident import Incident, IncidentNote
+from quorate.model.monitoring.incident import Incident, IncidentNote
 
 FIRST = Incident(id="55", cause="node_lost", nodes=(2,), sentence="node2 failed", began_s=1.0, duration_ms=900)
 NEWEST = replace(FIRST, id="140", sentence="node3 failed")

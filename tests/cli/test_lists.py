@@ -7,7 +7,7 @@ import json
 from in_memory.command_line import CommandLine
 
 from quorate.model import keys
-from quorate.model.incident import Incident
+from quorate.model.monitoring.incident import Incident
 
 
 def test_groups_and_resources_are_listed_by_a_part_of_their_names(line: CommandLine) -> None:

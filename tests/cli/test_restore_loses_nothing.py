@@ -14,9 +14,9 @@ from quorate.control.backup.restore_selection import RESTORABLE_PREFIXES
 from quorate.control.execution.specs import spec_class_of
 from quorate.model import keys
 from quorate.model.base import replace
+from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.common_properties import NODE
 from quorate.model.quorum.configuration import QuorumSpec
-from quorate.model.topology import NetworkSpec
 
 SPECIFICATIONS = [key for name, key in vars(keys).items() if name.startswith("SPEC_")]
 NETWORK = NetworkSpec(id="n", name="a", prefixes=("127.0.1.0/24",))

@@ -11,8 +11,8 @@ from in_memory.commands_run import make_group, make_resource, run
 from quorate.control.groups.group import start_group
 from quorate.core.membership.upgrade_order import pending_upgrade
 from quorate.model import keys
-from quorate.model.membership import MemberRecord
-from quorate.model.versions import Software
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.versions import Software
 
 
 def test_upgrade_runs_the_command_for_each_node_and_ends_with_the_coordinator(line: CommandLine) -> None:

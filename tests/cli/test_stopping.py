@@ -10,7 +10,7 @@ from in_memory.command_line import CommandLine
 from quorate.cli.stop_result import has_stopped
 from quorate.client import CallFailed, NoConnection, Unavailable
 from quorate.model import keys
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 
 
 def after(cause: Exception, kind: type[CallFailed] = NoConnection) -> CallFailed:

@@ -15,11 +15,11 @@ from quorate.control.execution.executor import execute_with_snapshot, new_change
 from quorate.control.nodes.join import check_token, enroll, token_key
 from quorate.model import keys
 from quorate.model.base import decode, encode
-from quorate.model.enrolment import EnrolmentRequest, TokenRecord
+from quorate.model.cluster.enrolment import EnrolmentRequest, TokenRecord
+from quorate.model.cluster.versions import LOWEST_RELEASE, RELEASE
 from quorate.model.problems import Refused
 from quorate.model.records import Put
-from quorate.model.shared_keys import KeyRotation
-from quorate.model.versions import LOWEST_RELEASE, RELEASE
+from quorate.model.security.shared_keys import KeyRotation
 from quorate.wire.join_token import decode_token, secret_hash
 
 

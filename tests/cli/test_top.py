@@ -17,8 +17,8 @@ from textual.pilot import Pilot
 from quorate.api.listeners.server import ApiServer
 from quorate.cli.top.app import Top
 from quorate.model import keys
-from quorate.model.checks import CheckReport, CheckSpec
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.checks import CheckReport, CheckSpec
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.workload import GroupStatus, ResourceStatus
 
 pytestmark = pytest.mark.slow

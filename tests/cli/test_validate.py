@@ -14,7 +14,7 @@ from in_memory.command_line import command_line
 
 from quorate.cli.main import main
 from quorate.model import keys
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 from quorate.node.config.paths import FilePaths
 
 

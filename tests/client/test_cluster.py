@@ -23,7 +23,7 @@ from quorate.client.async_cluster import is_idempotent
 from quorate.client.links import Request
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.nodes import NodeIntent
+from quorate.model.cluster.nodes import NodeIntent
 from quorate.runtime.http_requests import HttpRequest
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import NewGroup

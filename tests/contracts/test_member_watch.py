@@ -17,7 +17,7 @@ from quorate.adapters.etcd.store import EtcdStore
 from quorate.control.execution.executor import wait_for_cache
 from quorate.control.queries.status import cluster_status
 from quorate.core.authority.messages import Heard, Peer
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.member_log import MemberLog
 from quorate.model.records import Put
 from quorate.node.etcd.member_age import MemberAge

@@ -15,7 +15,7 @@ from servers.redfish import Controller, running_controller
 from quorate.adapters.fencing import InstalledAgents
 from quorate.control.cluster.fence_devices import check_device, create_device
 from quorate.core.fencing.targets import agent_parameters
-from quorate.model.fencing import FenceDevice
+from quorate.model.cluster.fencing import FenceDevice
 from quorate.ports.fencing import AgentResult
 from quorate.schema.fencing import FenceTest, NewFenceDevice
 

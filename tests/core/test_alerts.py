@@ -15,11 +15,11 @@ from quorate.core.alerts.cluster_alerts import (
 )
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.base import replace
-from quorate.model.drills import Drill
-from quorate.model.incident import Incident, IncidentGroup
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.drills import Drill
+from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.monitoring.alerts import Alert, AlertReceiver
+from quorate.model.monitoring.incident import Incident, IncidentGroup
 from quorate.model.problems import Problem, Severity
 
 

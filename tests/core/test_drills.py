@@ -18,13 +18,13 @@ from quorate.core.drills import (
 from quorate.core.incidents.interruptions import EndedInterruption
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
-from quorate.model.availability import Interruption
 from quorate.model.base import replace
-from quorate.model.drills import Drill, DrilledGroup, DrillKind
-from quorate.model.fencing import FenceDevice
-from quorate.model.membership import NodeFailures, SuspicionRecord, WatchdogStatus
-from quorate.model.nodes import ClusterSpec, NodeIntent
-from quorate.model.versions import Software
+from quorate.model.cluster.drills import Drill, DrilledGroup, DrillKind
+from quorate.model.cluster.fencing import FenceDevice
+from quorate.model.cluster.membership import NodeFailures, SuspicionRecord, WatchdogStatus
+from quorate.model.cluster.nodes import ClusterSpec, NodeIntent
+from quorate.model.cluster.versions import Software
+from quorate.model.monitoring.availability import Interruption
 
 BEGAN_S = 1000.0
 DRAIN = Drill(id="d", kind="drain", node=1, requested_s=990.0, state="running", began_s=BEGAN_S, incarnation="1.a")

@@ -8,9 +8,9 @@ from quorate.core.housekeeping.backup_schedule import RETRY_S, backup_status_pro
 from quorate.core.housekeeping.history_retention import DAY_S, HistoryRef, records_to_delete, tokens_to_delete
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.base import replace
-from quorate.model.change_id import change_id_time_s, create_change_id
-from quorate.model.enrolment import TokenRecord
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.enrolment import TokenRecord
+from quorate.model.cluster.nodes import ClusterSpec
+from quorate.model.history.change_id import change_id_time_s, create_change_id
 
 NOW_S = 1_800_000_000.0
 SCHEDULE = ClusterSpec(name="a", id="x", backup_interval_min=60, backup_folder="/srv")

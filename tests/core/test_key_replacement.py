@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, strategies
 
 from quorate.core.housekeeping.key_rotation import key_holders, next_state
-from quorate.model.shared_keys import KEY_STEPS, KeyRotation, KeyStatus, next_rotation
+from quorate.model.security.shared_keys import KEY_STEPS, KeyRotation, KeyStatus, next_rotation
 
 UP = (1, 2, 3)
 

@@ -8,7 +8,7 @@ from in_memory.small_views import Cluster
 from quorate.core.failover.leftovers import may_use_disk, misplaced_resources, resources_to_probe
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.maintenance import Maintenance
+from quorate.model.resources.maintenance import Maintenance
 from quorate.model.resources.type_reports import TypesStatus
 
 

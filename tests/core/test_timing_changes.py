@@ -16,8 +16,8 @@ from quorate.core.timings.member_timings import is_profile_settled, must_restart
 from quorate.core.timings.suspend_limits import suspend_obstacle, update_suspended
 from quorate.core.timings.timing_advice import lease_advice, takeover_bound_s
 from quorate.model import keys
-from quorate.model.lapses import PAUSES_KEPT_S, LapsesStatus
-from quorate.model.nodes import ClusterSpec, NodeSpec, ProfileName
+from quorate.model.cluster.lapses import PAUSES_KEPT_S, LapsesStatus
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec, ProfileName
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.store_member import MemberStatus
 

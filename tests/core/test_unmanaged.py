@@ -8,8 +8,8 @@ from in_memory.small_views import Cluster
 from quorate.control.queries.blocked import unmanaged_problems
 from quorate.core.group_run.unmanaged import LeaseState, unmanaged_obstacle, vm_action
 from quorate.model import keys
+from quorate.model.cluster.versions import OWN_SOFTWARE
 from quorate.model.resources.unmanaged import ServersStatus, UnmanagedServer
-from quorate.model.versions import OWN_SOFTWARE
 
 
 def cluster_with(kind: str) -> Cluster:

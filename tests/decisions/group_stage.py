@@ -26,15 +26,15 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.checks import CheckReport, CheckSpec
+from quorate.model.cluster.checks import CheckReport, CheckSpec
+from quorate.model.cluster.membership import FormingRecord
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.common_properties import CLUSTER, GROUP, NODE, RESOURCE
-from quorate.model.formatting import readable
-from quorate.model.membership import FormingRecord
-from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.units import UnitsStatus, UnitState
 from quorate.model.resources.workload import NO_FLAGS, Assignment, ResourceFlags, ResourceSpec
+from quorate.model.text.formatting import readable
 from quorate.node.service.decisions.coordinator import NodeUptimes
 from quorate.schema.group_sets import GroupDependencyRequest, GroupSetRequest
 from quorate.schema.groups import MaintenanceRequest, MoveRequest, NewGroup

@@ -26,10 +26,10 @@ from quorate.core.membership.node_deletion import node_deletion_writes
 from quorate.core.replication.replica import ReplicaState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.alerts import AlertReceiver
 from quorate.model.base import Value, replace
-from quorate.model.membership import JoinRequest, SuspicionRecord
-from quorate.model.nodes import ClusterSpec, EvictedNode, NodeSpec
+from quorate.model.cluster.membership import JoinRequest, SuspicionRecord
+from quorate.model.cluster.nodes import ClusterSpec, EvictedNode, NodeSpec
+from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
 from quorate.model.records import Delete

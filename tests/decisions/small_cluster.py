@@ -15,7 +15,7 @@ from quorate.core.replication.replica import ReplicaState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, encode
-from quorate.model.membership import CoordinatorRecord, MemberRecord
+from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.records import Absent, Delete, Equals, Guard, Position, Unchanged, WatchEvent, Write
 from quorate.model.resources.clones import stored_id
 from quorate.model.resources.replication import ReplicaStatus

@@ -14,9 +14,9 @@ from quorate.adapters.fencing import InstalledAgents
 from quorate.adapters.quorum_storage.directory import Directory
 from quorate.files.path_rights import change_problem, command_problem, replace_problem
 from quorate.files.path_uses import path_checks
-from quorate.model.alerts import AlertReceiver
 from quorate.model.base import replace
 from quorate.model.common_properties import CLASSES
+from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.resources.properties import PATH_FORMS, PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
 from quorate.model.resources.resource_type import check_manifest, complete_properties
 from quorate.node.service.resource_types import InstalledTypes

@@ -44,11 +44,11 @@ from quorate.importers.keepalived import import_keepalived
 from quorate.importers.pacemaker import import_pacemaker
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode
-from quorate.model.fencing import FenceDevice
-from quorate.model.history import MAX_VALUES_BYTES, Edit, PastValues, pack, unpack
+from quorate.model.cluster.fencing import FenceDevice
+from quorate.model.history.changes import MAX_VALUES_BYTES, Edit, PastValues, pack, unpack
 from quorate.model.problems import Refused, has_errors
 from quorate.model.resources.workload import GroupSpec
-from quorate.model.secret import Secret, fence_binding
+from quorate.model.security.secret import Secret, fence_binding
 from quorate.node.config import settings
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_signer import CertificateSigner

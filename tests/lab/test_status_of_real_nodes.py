@@ -25,7 +25,7 @@ from quorate.lab import backends, machine_disk
 from quorate.lab.plan import LabError
 from quorate.lab.probes.probing import probing
 from quorate.lab.scenario import GROUP, PROGRAM, TARGET
-from quorate.model.versions import RELEASE, VERSION
+from quorate.model.cluster.versions import RELEASE, VERSION
 from quorate.schema.groups import NewGroup
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(300)]
@@ -185,7 +185,7 @@ def other_release(cluster: Cluster, release: int) -> tuple[str, ...]:
     """Return the command line of a copy of Quorate that has another release number."""
     directory = cluster.lab.directory / f"release{release}"
     shutil.copytree(Path(quorate.__file__).parent, directory / "quorate", ignore=shutil.ignore_patterns("__pycache__"))
-    file = directory / "quorate/model/versions.py"
+    file = directory / "quorate/model/cluster/versions.py"
     text, count = re.subn(r"RELEASE: Final = \d+", f"RELEASE: Final = {release}", file.read_text())
     assert count == 2, "the release, and the oldest release with which it works"
     file.write_text(text)

@@ -14,7 +14,7 @@ from real_nodes.under_watch import PREFERRED_NODE, Cluster, under_watch, until
 
 from quorate.adapters.etcd.program import find_binary
 from quorate.lab.scenario import group_processes
-from quorate.model.etcd_versions import numbers
+from quorate.model.quorum.etcd_versions import numbers
 from quorate.node.etcd.release_check import version_of
 
 pytestmark = [pytest.mark.root, pytest.mark.etcd, pytest.mark.soak, pytest.mark.timeout(500)]

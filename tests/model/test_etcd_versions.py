@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from quorate.model.etcd_versions import EtcdVersions, check_etcd_upgrade
+from quorate.model.quorum.etcd_versions import EtcdVersions, check_etcd_upgrade
 
 
 @pytest.mark.parametrize(

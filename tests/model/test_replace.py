@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from quorate.model.base import replace
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.nodes import ClusterSpec
 from quorate.sdk.facilities import Program
 
 CLUSTER = ClusterSpec(name="old", id="1")

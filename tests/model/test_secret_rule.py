@@ -10,8 +10,8 @@ from urllib.parse import quote, quote_plus
 
 import pytest
 
-from quorate.model.secret_mask import MaskedStream, SecretMask, complete_lines
-from quorate.model.secret_rule import IN_URL, is_secret_name, secret_parts, secrets_in_text
+from quorate.model.security.secret_mask import MaskedStream, SecretMask, complete_lines
+from quorate.model.security.secret_rule import IN_URL, is_secret_name, secret_parts, secrets_in_text
 
 
 def test_names_of_secrets_are_told_from_names_of_their_files() -> None:

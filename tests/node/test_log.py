@@ -9,8 +9,8 @@ import logging
 import pytest
 
 from quorate.model.common_properties.cluster import CLUSTER_PROPERTIES
-from quorate.model.log_rate_limit import MAX_LINES, PERIOD_S
 from quorate.model.resources.properties import check_value
+from quorate.model.text.log_rate_limit import MAX_LINES, PERIOD_S
 from quorate.node.hardening import log as sentinel_log
 from quorate.node.log import LEVELS, RETRY_PERIOD_S, DaemonLog, LibraryLogHandler
 

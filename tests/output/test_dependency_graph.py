@@ -9,8 +9,8 @@ from typing import Any, get_args
 
 import pytest
 
-from quorate.model.formatting import readable
 from quorate.model.resources.workload import ShownResourceState
+from quorate.model.text.formatting import readable
 from quorate.output.dependency_graph import dependency_graph
 from quorate.schema.dependencies import DependencyView, GroupDependencies
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from real_nodes.built_packages import ROOT, locked_tool, output_of
 
-from quorate.model.versions import VERSION
+from quorate.model.cluster.versions import VERSION
 
 pytestmark = [
     pytest.mark.root,

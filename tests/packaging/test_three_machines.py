@@ -19,7 +19,7 @@ from real_nodes.under_watch import until
 from quorate.lab import backends
 from quorate.lab.cluster import Lab
 from quorate.lab.systemd_machine import SYSTEM_ENVIRONMENT
-from quorate.model.versions import VERSION
+from quorate.model.cluster.versions import VERSION
 
 pytestmark = [
     pytest.mark.root,

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from quorate.files import key_names
-from quorate.model.shared_keys import NodeKeys
+from quorate.model.security.shared_keys import NodeKeys
 from quorate.node.keys import key_files
 from quorate.resource_host.facilities.authority import DerivedCa
 from quorate.sdk.authority import Credentials, NoCredentials

@@ -16,7 +16,7 @@ from loop_clock import pass_time
 from quorate.adapters import encryption
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import Manifest
-from quorate.model.secret import resource_binding
+from quorate.model.security.secret import resource_binding
 from quorate.resource_host.lifecycle import phases
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resources.generic_application import GenericApplication

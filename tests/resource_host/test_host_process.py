@@ -28,7 +28,7 @@ from user_folders import Directories
 from quorate.adapters.encryption import new_key, read_keyring_file
 from quorate.adapters.process.output import MAX_LINES
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.secret import resource_binding
+from quorate.model.security.secret import resource_binding
 from quorate.runtime.clock import boot_time_s
 from quorate.wire.handles import ProcessHandle
 from quorate.wire.host_channel import (

@@ -15,8 +15,8 @@ from real_nodes.host_under_test import HostUnderTest, ServiceEnd, bring_online
 from quorate.adapters.encryption import new_key, read_keyring_text
 from quorate.adapters.process.output import OutputWriter
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, PropertyValue
-from quorate.model.secret import resource_binding
-from quorate.model.secret_rule import is_secret_name
+from quorate.model.security.secret import resource_binding
+from quorate.model.security.secret_rule import is_secret_name
 from quorate.resource_host.lifecycle.instance import Instance
 from quorate.resources import BUILT_IN, find_type
 from quorate.wire.host_channel import LogRecord, Offline, Online, Open, ReportedState, State

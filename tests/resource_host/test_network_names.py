@@ -17,7 +17,7 @@ from real_nodes.under_watch import until
 from quorate.adapters.encryption import new_key, read_keyring_file
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import complete_properties
-from quorate.model.secret import resource_binding
+from quorate.model.security.secret import resource_binding
 from quorate.resources.network_name import MANIFEST, NetworkName
 from quorate.sdk.memory import MemoryContext, World
 from quorate.sdk.testing import run_checks

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.model.secret import resource_binding
+from quorate.model.security.secret import resource_binding
 from quorate.resource_host.secret_registry import SecretRegistry
 
 

@@ -24,7 +24,7 @@ from quorate.adapters.encryption import new_key, read_keyring_file
 from quorate.adapters.process.proc import stat_fields
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.resource_type import check_properties, complete_properties
-from quorate.model.secret import resource_binding
+from quorate.model.security.secret import resource_binding
 from quorate.resources.storage import nfs_share, samba_share
 from quorate.resources.storage.file_share import RUN_DIRECTORY, FileShare
 from quorate.resources.storage.nfs_share import NfsShare

@@ -11,7 +11,7 @@ from simulator.world import World
 
 from quorate.core.eligibility import check_evaluator
 from quorate.core.failover import failed_check
-from quorate.model.checks import CheckState
+from quorate.model.cluster.checks import CheckState
 
 pytestmark = pytest.mark.no_cover
 

@@ -6,7 +6,7 @@ from simulator.options import Options
 from simulator.scenarios.scripts import coordinator
 from simulator.world import World
 
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 
 DECLARED_WITHIN_S = 5.0
 

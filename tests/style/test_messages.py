@@ -17,14 +17,14 @@ from typing import get_args
 import pytest
 
 from quorate.core.view.reasons import reason_sentence
-from quorate.model.membership import Proof
+from quorate.model.cluster.membership import Proof
+from quorate.model.cluster.topology import NetworkState
 from quorate.model.messages.catalogue import AREAS, EVENTS, REASONS, STATUSES, http_status, message
 from quorate.model.messages.events import EVENTS as ALL_EVENTS
 from quorate.model.messages.events import STEPS
 from quorate.model.messages.reasons import CAUSES, PROOFS
 from quorate.model.messages.reasons import REASONS as ALL_REASONS
 from quorate.model.resources.workload import Reason
-from quorate.model.topology import NetworkState
 
 SOURCE = Path(__file__).resolve().parents[2] / "src/quorate"
 REPORTERS = {"error", "warning", "LabError"}

@@ -6,12 +6,12 @@ import pytest
 from pages.properties_page import PAGE, page
 
 from quorate.model.base import Value
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.common_properties import CLASSES, fields_of, values_of
 from quorate.model.common_properties.cluster import ADDRESS
-from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.resources.properties import check_value
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
-from quorate.model.topology import NetworkSpec
 
 FRESH: dict[str, Value] = {
     "cluster": ClusterSpec(name="alpha", id="c"),

@@ -13,11 +13,11 @@ import pytest
 import quorate.schema
 from quorate.core.authority.timings import PROFILES
 from quorate.model.base import Value
-from quorate.model.drills import DrillState
-from quorate.model.formatting import readable
-from quorate.model.incident import IncidentOutcome
+from quorate.model.cluster.drills import DrillState
+from quorate.model.cluster.topology import InterfaceState, NetworkState
+from quorate.model.monitoring.incident import IncidentOutcome
 from quorate.model.resources.workload import GroupState, ShownResourceState
-from quorate.model.topology import InterfaceState, NetworkState
+from quorate.model.text.formatting import readable
 from quorate.node.config.settings import RANGES, Settings
 from quorate.node.sentinel.node_cgroups import NODE_WEIGHT
 from quorate.runtime.own_programs import RESTART_STATUS

@@ -28,10 +28,10 @@ from quorate.control.cluster.fence_devices import create_device
 from quorate.control.cluster.sessions import end_session, set_password
 from quorate.control.groups.group import start_group
 from quorate.model import keys
-from quorate.model.incident import Incident, IncidentGroup
-from quorate.model.membership import MemberRecord, NodeFailures, SuspicionRecord
+from quorate.model.cluster.membership import MemberRecord, NodeFailures, SuspicionRecord
+from quorate.model.cluster.versions import Software
+from quorate.model.monitoring.incident import Incident, IncidentGroup
 from quorate.model.resources.node_check import NodeCheck
-from quorate.model.versions import Software
 from quorate.output.actions import ACTIONS
 from quorate.schema.fencing import NewFenceDevice
 from quorate.web.app import Console

@@ -22,8 +22,8 @@ from quorate.control.history.past_changes import list_history
 from quorate.control.nodes.join_tokens import create_token
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import MemberRecord
-from quorate.model.planned_moves import MovedGroup, PlannedMoves
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.workload import ResourceFlags, ResourceStatus
 from quorate.node.config.paths import FilePaths

@@ -18,11 +18,11 @@ from quorate.control.queries.explain import explain_group_view
 from quorate.control.queries.objects import show_group
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.checks import CheckReport, CheckSpec
-from quorate.model.enrolment import AuditRecord
-from quorate.model.incident import Incident, IncidentGroup, PhaseDurations
-from quorate.model.membership import MemberRecord
-from quorate.model.planned_moves import MovedGroup, PlannedMoves
+from quorate.model.cluster.checks import CheckReport, CheckSpec
+from quorate.model.cluster.enrolment import AuditRecord
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
+from quorate.model.monitoring.incident import Incident, IncidentGroup, PhaseDurations
 from quorate.model.resources.probation import digest_of
 from quorate.model.resources.replication import (
     BackupTimes,

@@ -17,8 +17,8 @@ from in_memory.console_browser import OWN, PASSWORD, Browser, browser
 from loop_clock import leap
 
 from quorate.model import keys
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.common_properties import CLASSES
-from quorate.model.membership import MemberRecord
 from quorate.output.service_templates import TEMPLATES
 from quorate.ports.worker import by_reference
 from quorate.schema.support import ResourceLog, ResourceLogRequest

@@ -43,9 +43,9 @@ from quorate.model.backup.archive import BACKUP_FORMAT, BackupEntry, BackupManif
 from quorate.model.backup.checkpoint import FileEntry, FileTree
 from quorate.model.backup.restore import RestoreRequest
 from quorate.model.base import CorruptData, Value, decode, encode
-from quorate.model.enrolment import EnrolmentRequest
-from quorate.model.fencing import FenceDevice
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.enrolment import EnrolmentRequest
+from quorate.model.cluster.fencing import FenceDevice
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused
 from quorate.model.quorum.light_address import parse_light_address
 from quorate.model.quorum.light_witness import LightRecord

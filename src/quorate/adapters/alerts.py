@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
 
 from quorate.files.path_rights import RUN_REMEDY, command_problem
-from quorate.model.alerts import AlertReceiver
 from quorate.model.base import encode
-from quorate.model.secret_mask import SecretMask, complete_lines
-from quorate.model.secret_rule import secret_parts
+from quorate.model.monitoring.alerts import AlertReceiver
+from quorate.model.security.secret_mask import SecretMask, complete_lines
+from quorate.model.security.secret_rule import secret_parts
 from quorate.ports.alerts import AlertMessage
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.clock import boot_time_s

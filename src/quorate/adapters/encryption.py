@@ -15,7 +15,7 @@ from typing import Final
 from quorate.model.backup.archive import ScryptParameters
 from quorate.model.base import CorruptData, decode, encode, replace
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.secret import Secret
+from quorate.model.security.secret import Secret
 from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotDecrypt
 
 NONCE_BYTES: Final = 12

@@ -13,9 +13,9 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.path_rights import command_problem
-from quorate.model.fencing import RESERVED, is_agent
-from quorate.model.secret_mask import SecretMask, complete_lines
-from quorate.model.secret_rule import secret_parts
+from quorate.model.cluster.fencing import RESERVED, is_agent
+from quorate.model.security.secret_mask import SecretMask, complete_lines
+from quorate.model.security.secret_rule import secret_parts
 from quorate.ports.fencing import AgentResult
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.process_setup import fixed_environment

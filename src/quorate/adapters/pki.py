@@ -27,7 +27,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from quorate.certificates import parse_certificate
 from quorate.files.paths import create_directory, fsync_directory
 from quorate.model.base import LocalValue
-from quorate.model.shared_keys import split_pem_bundle
+from quorate.model.security.shared_keys import split_pem_bundle
 
 CA_DAYS: Final = 20 * 365
 NODE_DAYS: Final = 10 * 365

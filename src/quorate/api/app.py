@@ -58,8 +58,8 @@ from quorate.control.execution.wait import (
 from quorate.control.execution.worker_context import worker_context, worker_of
 from quorate.control.queries.stale_data import STALE_AFTER_S
 from quorate.model.base import Value, decode, encode_all_fields, replace
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.messages.catalogue import http_status
-from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.ports.worker import Worker
 from quorate.runtime.routes import Route as StarletteRoute

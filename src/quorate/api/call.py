@@ -29,7 +29,7 @@ from quorate.control.execution.wait import Condition, Outcome, wait_for
 from quorate.control.execution.worker_context import worker_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused, error, quoted
 from quorate.ports.worker import Worker
 from quorate.schema.changes import ChangeResponse

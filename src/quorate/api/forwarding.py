@@ -14,7 +14,7 @@ from quorate.certificates import parse_certificate
 from quorate.control.execution.access import Caller, Role
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused
 from quorate.core.network.paths import PathState, best_networks_first
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.witness_host import WitnessedNode
 from quorate.runtime.http_clients import HttpClient

@@ -14,8 +14,8 @@ from quorate.control.execution.pagination import MAX_PAGE_SIZE
 from quorate.control.history.past_changes import DEFAULT_PAGE_SIZE
 from quorate.control.queries.availability import MONTH_PATTERN
 from quorate.model.base import LocalValue, field
-from quorate.model.change_id import CHANGE_ID_PATTERN, change_id_time_s
 from quorate.model.common_properties import CLASSES
+from quorate.model.history.change_id import CHANGE_ID_PATTERN, change_id_time_s
 from quorate.model.problems import Refused, error, limited_problems, quoted
 
 MAX_REASON_CHARACTERS: Final = 1000

@@ -24,10 +24,10 @@ from quorate.control.execution.credentials import password_credential, valid_cre
 from quorate.control.execution.executor import ChangeOutcomeUnknown, TemporarilyRefused, execute, new_change_context
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.log_rate_limit import LogRateLimiter
 from quorate.model.problems import Refused, error
 from quorate.model.records import Put, guard
-from quorate.model.sessions import ConsoleSession, Password
+from quorate.model.security.sessions import ConsoleSession, Password
+from quorate.model.text.log_rate_limit import LogRateLimiter
 from quorate.ports.store import StoreError
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.tasks import start_task

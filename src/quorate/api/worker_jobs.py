@@ -21,7 +21,7 @@ from quorate.control.execution.read_context import ReadContext
 from quorate.control.queries.forecast import preview_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, encode, encode_all_fields, replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.objects import AsOf

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from quorate.model.amounts import example_of, format_amount, parse_amount
+from quorate.model.text.amounts import example_of, format_amount, parse_amount
 from quorate.runtime.overriding import override
 
 

@@ -7,7 +7,7 @@ import sys
 import click
 
 from quorate.cli.terminal import say
-from quorate.model.formatting import printable_text
+from quorate.model.text.formatting import printable_text
 
 
 def ask(question: str, option: str, *, is_secret: bool = False, twice: bool = False) -> str:

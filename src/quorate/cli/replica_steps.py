@@ -14,8 +14,8 @@ from quorate.cli.other_machines import say_step
 from quorate.cli.session import Session, print_problem
 from quorate.client.errors import CallFailed
 from quorate.model.base import replace
-from quorate.model.formatting import join_names, readable
 from quorate.model.problems import Problem, Refused, error, warning
+from quorate.model.text.formatting import join_names, readable
 from quorate.runtime.threads import in_thread, start_thread
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.groups import MoveRequest, ReplicaChoice

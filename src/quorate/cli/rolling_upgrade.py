@@ -13,8 +13,8 @@ from quorate.cli.session import Session
 from quorate.cli.stop_result import node_restarted
 from quorate.client.errors import CallFailed
 from quorate.model.base import LocalValue
-from quorate.model.formatting import join_names
 from quorate.model.problems import Refused, error
+from quorate.model.text.formatting import join_names
 from quorate.schema.nodes import DrainRequest, ResumeRequest
 from quorate.schema.objects import ClusterStatus, NodeView
 from quorate.schema.previews import Preview

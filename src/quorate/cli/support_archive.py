@@ -19,8 +19,8 @@ from typing import Final, TypeVar
 from quorate.client.cluster import Cluster
 from quorate.client.errors import CallFailed
 from quorate.model.base import MutableState, Value, encode_all_fields
-from quorate.model.formatting import pluralize
 from quorate.model.problems import Refused
+from quorate.model.text.formatting import pluralize
 from quorate.schema.alerts import AlertList, AlertReceiverList
 from quorate.schema.changes import OperationList
 from quorate.schema.checks import CheckList

@@ -1,7 +1,7 @@
 """Prints all text of the command line.
 
 No other module prints, except `quorate.start`, whose text the service has made safe. Names, reasons and the output of
-programs come from other people. Therefore every text is made safe first (`model.formatting`). Characters that the
+programs come from other people. Therefore every text is made safe first (`model.text.formatting`). Characters that the
 terminal cannot show are replaced by others.
 """
 
@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 import click
 
-from quorate.model.formatting import printable_text
+from quorate.model.text.formatting import printable_text
 
 if TYPE_CHECKING:
     from quorate.output.page import Page

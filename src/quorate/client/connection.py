@@ -20,7 +20,7 @@ from quorate.client.links import Link, LinkLost, Request
 from quorate.client.renewal import renew_context
 from quorate.client.responses import Response, decode_response, raise_problems
 from quorate.model.base import CorruptData, MutableState, Value, decode, encode, field
-from quorate.model.change_id import RANDOM_BYTES, create_change_id
+from quorate.model.history.change_id import RANDOM_BYTES, create_change_id
 from quorate.model.problems import Problem, error
 from quorate.schema.events import Event
 from quorate.schema.objects import WhoAmI

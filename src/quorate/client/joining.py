@@ -20,7 +20,7 @@ from quorate.client.errors import NoConnection, OutcomeUnknown
 from quorate.client.first_request import NODE_CERTIFICATE_NAME, post_once
 from quorate.client.links import CONNECT_TIMEOUT_S
 from quorate.model.base import Value
-from quorate.model.enrolment import ADD_EVICT_DELAY, EnrolmentRequest, EnrolmentResponse
+from quorate.model.cluster.enrolment import ADD_EVICT_DELAY, EnrolmentRequest, EnrolmentResponse
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.witness_host import WitnessRequest, WitnessResponse
 from quorate.runtime.tls_socket import TlsSocket

@@ -21,13 +21,13 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import MAX_CLOCK_SKEW_S, DecisionTime
 from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
-from quorate.model.availability import NOT_COUNTED
 from quorate.model.base import LocalValue, encode, replace
-from quorate.model.drills import ACTIVE, Drill, DrilledGroup, DrillState
-from quorate.model.formatting import pluralize, seconds
-from quorate.model.nodes import NodeIntent
+from quorate.model.cluster.drills import ACTIVE, Drill, DrilledGroup, DrillState
+from quorate.model.cluster.nodes import NodeIntent
+from quorate.model.monitoring.availability import NOT_COUNTED
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.configuration import QUORUM_VOTER
+from quorate.model.text.formatting import pluralize, seconds
 
 DRILL_TIMEOUT_S: Final = 240.0
 """A drill has failed if the cluster has not recovered after this many seconds."""

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.cgroups import cgroup_of
-from quorate.model.formatting import printable_text
+from quorate.model.text.formatting import printable_text
 
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
 

@@ -12,7 +12,7 @@ from xml.parsers import expat
 
 from quorate.importers.report import TrackedPart
 from quorate.model.problems import Refused, error
-from quorate.model.secret_rule import is_secret_name, secrets_in_text
+from quorate.model.security.secret_rule import is_secret_name, secrets_in_text
 
 MAX_DEPTH: Final = 40
 """Maximum nesting depth. A CIB has about 12 levels."""

@@ -10,7 +10,7 @@ from typing import Final
 from quorate.importers.drafts import Drafts, parse_duration_ms, parse_unsigned
 from quorate.importers.keepalived_tree import Statement
 from quorate.importers.report import ImportReport
-from quorate.model.checks import RANGES, parse_target
+from quorate.model.cluster.checks import RANGES, parse_target
 from quorate.model.problems import warning
 from quorate.model.resources.health_check import COMMAND_PREFIX
 from quorate.schema.checks import CheckSettings

@@ -8,7 +8,7 @@ from typing import Final
 
 from quorate.importers.report import TrackedPart
 from quorate.model.problems import Refused, error
-from quorate.model.secret_rule import secrets_in_text
+from quorate.model.security.secret_rule import secrets_in_text
 
 MAX_DEPTH: Final = 20
 """Maximum nesting depth of blocks. keepalived itself has at most 5."""

@@ -16,7 +16,7 @@ from quorate.importers.drafts import NameAllocator, parse_duration_ms, parse_uns
 from quorate.importers.pacemaker_primitives import Primitive
 from quorate.importers.report import ImportReport
 from quorate.model.base import MutableState, replace
-from quorate.model.fencing import (
+from quorate.model.cluster.fencing import (
     LEAVE_POWER_ON,
     NEED_PACEMAKER,
     RANGES,
@@ -26,7 +26,7 @@ from quorate.model.fencing import (
     is_agent,
 )
 from quorate.model.problems import warning
-from quorate.model.secret_rule import is_secret_name
+from quorate.model.security.secret_rule import is_secret_name
 from quorate.schema.configuration import FenceDeviceEntry
 
 PLACEMENT_META: Final = {

@@ -15,7 +15,7 @@ from quorate.importers.cib_values import INFINITY, Pairs, parse_score
 from quorate.importers.drafts import Drafts, parse_duration_ms, parse_unsigned, sanitize_name
 from quorate.importers.pacemaker_primitives import Primitive
 from quorate.model.base import MutableState
-from quorate.model.checks import parse_target
+from quorate.model.cluster.checks import parse_target
 from quorate.model.problems import warning
 from quorate.schema.checks import CheckSettings
 

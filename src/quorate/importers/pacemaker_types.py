@@ -22,7 +22,7 @@ from quorate.model.resources.properties import PropertyDefinition, PropertyKind,
 from quorate.model.resources.replicated_disks import REPLICATED_DISK
 from quorate.model.resources.replication import AGENT_TYPES
 from quorate.model.resources.resource_type import Manifest
-from quorate.model.secret_rule import is_secret_name, secrets_in_text
+from quorate.model.security.secret_rule import is_secret_name, secrets_in_text
 
 FindType = Callable[[str], Manifest | str]
 """Returns the manifest of the named type, or the reason why this machine cannot use the type."""

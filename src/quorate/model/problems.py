@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final, TypeVar
 
 from quorate.model.base import Value
-from quorate.model.formatting import pluralize
+from quorate.model.text.formatting import pluralize
 
 T = TypeVar("T")
 

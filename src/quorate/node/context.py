@@ -19,7 +19,7 @@ from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Heard, Report
 from quorate.core.network.discovery import networks_without_heartbeats, timings_of
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths

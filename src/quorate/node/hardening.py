@@ -18,7 +18,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
-from quorate.model.formatting import printable_text
+from quorate.model.text.formatting import printable_text
 from quorate.runtime.process_setup import can_raise_priority
 
 _MCL_CURRENT: Final = 1

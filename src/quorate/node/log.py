@@ -18,7 +18,7 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Final
 
-from quorate.model.log_rate_limit import LogRateLimiter
+from quorate.model.text.log_rate_limit import LogRateLimiter
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 

@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from typing import Final, Literal
 
 from quorate.model.base import LocalValue
-from quorate.model.formatting import pluralize, seconds
+from quorate.model.text.formatting import pluralize, seconds
 from quorate.schema.previews import Preview, StepView
 
 Kind = Literal["groups", "nodes", "resources"]

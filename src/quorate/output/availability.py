@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.model.formatting import pluralize, readable
+from quorate.model.text.formatting import pluralize, readable
 from quorate.output.page import Page, Section, Table
 from quorate.output.times import HOUR_S
 from quorate.schema.availability import AvailabilityList, GroupAvailabilityView, InterruptionsView

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from quorate.model.formatting import readable
 from quorate.model.resources.workload import GroupState, ShownResourceState
+from quorate.model.text.formatting import readable
 from quorate.schema.objects import DesiredState, NodeView
 
 Badge = tuple[str, str]

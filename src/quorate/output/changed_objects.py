@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable
 
-from quorate.model.formatting import readable
-from quorate.model.history import ObjectChange
+from quorate.model.history.changes import ObjectChange
+from quorate.model.text.formatting import readable
 from quorate.output.page import Section, Table
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.enrolment import AuditRecord
-from quorate.model.formatting import readable
+from quorate.model.cluster.enrolment import AuditRecord
+from quorate.model.text.formatting import readable
 from quorate.output.incidents import headline, outcome
 from quorate.output.times import Clock
 from quorate.schema.history import PastChange, PastChanges

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from typing import Final
 
-from quorate.model.amounts import format_amount
-from quorate.model.formatting import pluralize
+from quorate.model.text.amounts import format_amount
+from quorate.model.text.formatting import pluralize
 from quorate.output.page import Page, Section, Table
 from quorate.output.times import plain_time
 from quorate.schema.checks import CheckList, CheckView

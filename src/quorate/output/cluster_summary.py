@@ -9,7 +9,7 @@ from typing import Final
 from urllib.parse import urlsplit
 
 from quorate.model.base import LocalValue, replace
-from quorate.model.formatting import capitalized, join_names
+from quorate.model.text.formatting import capitalized, join_names
 from quorate.output.incidents import headline
 from quorate.output.times import Clock
 from quorate.schema.incidents import IncidentLine, IncidentList

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Final
 
-from quorate.model.formatting import printable_text, readable
 from quorate.model.resources.workload import ShownResourceState
+from quorate.model.text.formatting import printable_text, readable
 from quorate.schema.dependencies import DependencyView, GroupDependencies
 
 _FAILED: Final = 'fillcolor="#fce8e6", color="#b3261e", penwidth=2.4'

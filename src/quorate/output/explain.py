@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import replace
-from quorate.model.formatting import join_names, readable
+from quorate.model.text.formatting import join_names, readable
 from quorate.output.instances import instances_section
 from quorate.output.page import Page, Section, Table
 from quorate.output.replicas import replicas_section

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.model.fault_domains import KINDS
+from quorate.model.cluster.fault_domains import KINDS
 from quorate.output.page import Page, Section, Table
 from quorate.schema.fault_domains import FaultDomainList
 

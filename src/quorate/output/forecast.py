@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.model.formatting import pluralize, seconds
+from quorate.model.text.formatting import pluralize, seconds
 from quorate.output.page import Page, Section, Table
 from quorate.schema.previews import Forecast, LossView, Preview, StepView, UnservedView
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from quorate.model.formatting import pluralize, readable
-from quorate.model.incident import PhaseDurations
+from quorate.model.monitoring.incident import PhaseDurations
+from quorate.model.text.formatting import pluralize, readable
 from quorate.output.page import Page, Section, Table, truncation_note
 from quorate.output.times import plain_time
 from quorate.schema.incidents import IncidentLine, IncidentList, IncidentView

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from quorate.model.formatting import join_names, readable
+from quorate.model.text.formatting import join_names, readable
 from quorate.output.page import Section, Table
 from quorate.schema.objects import CloneView, GroupView
 

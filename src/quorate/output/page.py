@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from quorate.model.base import LocalValue, field
-from quorate.model.formatting import pluralize
+from quorate.model.text.formatting import pluralize
 
 
 class Table(LocalValue):

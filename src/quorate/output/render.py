@@ -3,7 +3,7 @@
 Color is never the only indication of a state: a word always names it too. Plain text aligns columns with spaces and
 does not import `rich`, so scripts, tests and logs get the same output everywhere.
 
-Names, reasons and program output are untrusted, so all text is sanitized first (`model.formatting`).
+Names, reasons and program output are untrusted, so all text is sanitized first (`model.text.formatting`).
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from __future__ import annotations
 import io
 from typing import TYPE_CHECKING, Final
 
-from quorate.model.formatting import printable_text
+from quorate.model.text.formatting import printable_text
 from quorate.output.page import Page, Section, Table
 
 if TYPE_CHECKING:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
-from quorate.model.formatting import join_names, readable, time_span
 from quorate.model.resources.replication import BackupTimes
+from quorate.model.text.formatting import join_names, readable, time_span
 from quorate.output.page import Section, Table
 from quorate.schema.objects import GroupView, ReplicationView, ReplicaView
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from quorate.model.formatting import join_names, pluralize, readable
 from quorate.model.problems import Severity
+from quorate.model.text.formatting import join_names, pluralize, readable
 from quorate.output.cluster_summary import LATE_S
 from quorate.schema.objects import ClusterStatus, HeartbeatIntervalsView, StoreView
 

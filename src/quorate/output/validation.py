@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from quorate.model.formatting import pluralize, readable
 from quorate.model.problems import Problem, Severity
+from quorate.model.text.formatting import pluralize, readable
 from quorate.output.page import Page, Section, Table
 from quorate.schema.validation import ValidatedMachine, ValidationReport, ValidationStatus
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final, TypeVar
 
-from quorate.model.amounts import format_amount
 from quorate.model.base import Value
-from quorate.model.formatting import pluralize, readable, seconds, times
 from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import LIGHT_KINDS
 from quorate.model.resources.properties import PropertyValue
+from quorate.model.text.amounts import format_amount
+from quorate.model.text.formatting import pluralize, readable, seconds, times
 from quorate.output.alerts import alert_test_page, alerts_page, receiver_page, receivers_page
 from quorate.output.explain import group_page, node_page, resource_page
 from quorate.output.forecast import forecast_page, preview_page

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Literal, Protocol
 
-from quorate.model.alerts import AlertReceiver
 from quorate.model.base import Value
+from quorate.model.monitoring.alerts import AlertReceiver
 
 MessageState = Literal["began", "ended", "test", "alive"]
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Final, Protocol
 
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.secret import Secret
+from quorate.model.security.secret import Secret
 
 PASS_PHRASE_KEY: Final = "pass phrase"  # noqa: S105 - a name
 """The name of the key that is derived from a backup's passphrase."""

@@ -17,7 +17,7 @@ from quorate.adapters.kernel.neighbours import Neighbours
 from quorate.files.path_uses import path_checks
 from quorate.model.base import decode, encode, replace
 from quorate.model.resources.node_check import NodeCheck, PreflightRequest, PreflightResult
-from quorate.model.secret_mask import SecretMask
+from quorate.model.security.secret_mask import SecretMask
 from quorate.resource_host.facilities.address_table import AddressTable
 from quorate.resource_host.facilities.addresses import HostedAddresses
 from quorate.resource_host.facilities.handles import HandlesClient

@@ -26,9 +26,9 @@ from typing import Any, Final, assert_never
 
 from quorate.adapters.encryption import read_keyring_file
 from quorate.adapters.process.launcher import Launcher
+from quorate.model.cluster.versions import RELEASE
 from quorate.model.problems import Refused
 from quorate.model.resources.resource_type import complete_properties
-from quorate.model.versions import RELEASE
 from quorate.ports.secret_keys import SecretKeys
 from quorate.resource_host.daemon_requests import DaemonRequests
 from quorate.resource_host.facilities.address_table import AddressTable

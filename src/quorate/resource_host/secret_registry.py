@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, assert_never
 from quorate.model.base import replace
 from quorate.model.resources.clones import stored_id
 from quorate.model.resources.replication import DETAIL_TEXTS
-from quorate.model.secret_mask import SecretMask
+from quorate.model.security.secret_mask import SecretMask
 from quorate.runtime.overriding import override
 from quorate.wire import host_channel as channel
 

@@ -10,7 +10,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final, TypeVar
 
-from quorate.model.formatting import without_error_codes
+from quorate.model.text.formatting import without_error_codes
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.overriding import override
 

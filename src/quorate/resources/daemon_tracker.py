@@ -13,7 +13,7 @@ from typing import Final
 from quorate.files.command_code import INTERPRETER, WRAPPERS
 from quorate.files.listening import process_ids
 from quorate.files.processes import Process, is_managed, read_process
-from quorate.model.formatting import printable_text
+from quorate.model.text.formatting import printable_text
 from quorate.runtime.clock import boot_time_s
 from quorate.runtime.threads import in_thread
 from quorate.sdk.facilities import Sandbox

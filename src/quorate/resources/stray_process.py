@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.command_code import INTERPRETER
-from quorate.model.formatting import printable_text
+from quorate.model.text.formatting import printable_text
 from quorate.sdk.outside_process import OutsideProcess
 from quorate.sdk.resource_type import CannotComeOnlineHere
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Literal
 
-from quorate.model.alerts import AlertMode, AlertSeverity
 from quorate.model.base import Value
+from quorate.model.monitoring.alerts import AlertMode, AlertSeverity
 from quorate.schema.objects import AsOf
 
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from quorate.model.availability import InterruptionCause
 from quorate.model.base import Value
+from quorate.model.monitoring.availability import InterruptionCause
 from quorate.schema.objects import AsOf
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Literal, TypeAlias
 
 from quorate.model.base import Value
-from quorate.model.history import ObjectChange
+from quorate.model.history.changes import ObjectChange
 from quorate.model.problems import Problem
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.objects import AsOf

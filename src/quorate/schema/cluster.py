@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
-from quorate.model.nodes import EvictedNode
-from quorate.model.shared_keys import NodeKeys
+from quorate.model.cluster.nodes import EvictedNode
+from quorate.model.security.shared_keys import NodeKeys
 from quorate.schema.objects import AsOf
 
 

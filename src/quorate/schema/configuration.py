@@ -6,10 +6,10 @@ object.
 
 from __future__ import annotations
 
-from quorate.model.alerts import AlertMode, AlertSeverity
 from quorate.model.base import Value
-from quorate.model.fencing import FenceAction
-from quorate.model.history import ObjectChange
+from quorate.model.cluster.fencing import FenceAction
+from quorate.model.history.changes import ObjectChange
+from quorate.model.monitoring.alerts import AlertMode, AlertSeverity
 from quorate.model.problems import Problem
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.checks import CheckSettings

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
-from quorate.model.drills import DrillKind, DrillState
+from quorate.model.cluster.drills import DrillKind, DrillState
 from quorate.schema.objects import AsOf
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
-from quorate.model.fault_domains import FaultDomainKind
+from quorate.model.cluster.fault_domains import FaultDomainKind
 
 
 class NewFaultDomain(Value, frozen=True, kw_only=True):

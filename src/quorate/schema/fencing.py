@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
-from quorate.model.fencing import FenceAction
+from quorate.model.cluster.fencing import FenceAction
 from quorate.schema.objects import AsOf
 
 

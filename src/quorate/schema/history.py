@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
-from quorate.model.enrolment import AuditRecord
+from quorate.model.cluster.enrolment import AuditRecord
 
 
 class PastChange(Value, frozen=True, kw_only=True):

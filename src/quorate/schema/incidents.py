@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
-from quorate.model.incident import IncidentEntry, IncidentNote, IncidentOutcome, PhaseDurations
+from quorate.model.monitoring.incident import IncidentEntry, IncidentNote, IncidentOutcome, PhaseDurations
 from quorate.schema.objects import AsOf
 
 

@@ -9,12 +9,12 @@ from typing import Literal
 
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.base import Value
+from quorate.model.cluster.topology import InterfaceState, NetworkState
 from quorate.model.problems import Problem
 from quorate.model.resources.names import full_name
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import BackupTimes, Lag, ReplicaRole
 from quorate.model.resources.workload import GroupState, ShownResourceState
-from quorate.model.topology import InterfaceState, NetworkState
 
 NodeState = Literal[
     "up", "suspended", "paused", "draining", "stopping", "joining", "down", "being_evicted", "in_quarantine"

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
-from quorate.model.enrolment import EnrolmentRequest
+from quorate.model.cluster.enrolment import EnrolmentRequest
 from quorate.model.problems import Problem
 from quorate.schema.validation import LockTrial, ReservationTrial
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.model.base import Value
-from quorate.model.users import DEFAULT_DAYS, RoleName
+from quorate.model.security.users import DEFAULT_DAYS, RoleName
 
 
 class UserCertificateRequest(Value, frozen=True, kw_only=True):

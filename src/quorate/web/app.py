@@ -19,7 +19,7 @@ from starlette.responses import PlainTextResponse, RedirectResponse, Response, S
 from starlette.routing import Mount
 from starlette.staticfiles import StaticFiles
 
-from quorate.model.history import PastChangeView
+from quorate.model.history.changes import PastChangeView
 from quorate.output.changes import change_line
 from quorate.output.checks import checks_table
 from quorate.output.cluster_summary import ClusterSummary

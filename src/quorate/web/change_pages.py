@@ -11,7 +11,7 @@ from urllib.parse import quote
 from starlette.requests import Request
 from starlette.responses import RedirectResponse, Response
 
-from quorate.model.history import PastChangeView
+from quorate.model.history.changes import PastChangeView
 from quorate.model.problems import Problem, error
 from quorate.schema.alerts import AlertReceiverView
 from quorate.schema.fencing import FenceDeviceView

@@ -18,8 +18,8 @@ from urllib.parse import quote
 from starlette.responses import RedirectResponse, Response
 
 from quorate.model.base import replace
-from quorate.model.change_id import RANDOM_BYTES, create_change_id
-from quorate.model.history import PastChangeView
+from quorate.model.history.change_id import RANDOM_BYTES, create_change_id
+from quorate.model.history.changes import PastChangeView
 from quorate.model.problems import Problem, error
 from quorate.model.resources.node_values import AT
 from quorate.output.actions import consequences

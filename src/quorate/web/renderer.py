@@ -7,7 +7,7 @@ import datetime as dt
 
 from starlette.responses import HTMLResponse, Response
 
-from quorate.model.formatting import capitalized, join_names, readable, seconds
+from quorate.model.text.formatting import capitalized, join_names, readable, seconds
 from quorate.output.actions import menu_actions
 from quorate.output.cluster_summary import MAX_DOTS, ClusterSummary, summarize
 from quorate.output.replicas import backups_text

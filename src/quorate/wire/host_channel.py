@@ -23,7 +23,7 @@ import msgspec
 from quorate.model.base import DECODING_ERRORS
 from quorate.model.resources.health_check import CheckResult
 from quorate.model.resources.replication import NO_DETAILS, ReplicaDetails, ReplicaRequest
-from quorate.model.secret import Secret
+from quorate.model.security.secret import Secret
 from quorate.wire.program_requests import ProgramAnswer, ProgramRequest
 
 if TYPE_CHECKING:

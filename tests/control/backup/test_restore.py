@@ -26,17 +26,17 @@ from quorate.model.backup.archive import BackupEntry
 from quorate.model.backup.checkpoint import Checkpoint, CheckpointState
 from quorate.model.backup.restore import RestoreRequest, RestoreResult
 from quorate.model.base import Value, decode, encode, replace
-from quorate.model.enrolment import AuditRecord
-from quorate.model.fencing import FenceDevice
-from quorate.model.membership import MemberRecord
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.enrolment import AuditRecord
+from quorate.model.cluster.fencing import FenceDevice
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.problems import Severity
 from quorate.model.records import Put
 from quorate.model.resources.database_jobs import BACKUP_RECORD
 from quorate.model.resources.group_data import GroupData, StoredValue
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
-from quorate.model.topology import NetworkSpec
 from quorate.schema.changes import PropertyChange
 from quorate.schema.group_sets import GroupSetRequest
 from quorate.schema.groups import NewGroup

@@ -17,7 +17,7 @@ from quorate.control.history.past_changes import read_history, show_change
 from quorate.control.queries.status import cluster_status
 from quorate.model.backup.restore import RestoreRequest
 from quorate.model.base import encode, replace
-from quorate.model.fencing import FenceDevice
+from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.problems import Problem, Refused
 from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotDecrypt
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver

@@ -23,7 +23,7 @@ from quorate.model.resources.workload import (
     GroupStatus,
     ResourceStatus,
 )
-from quorate.model.shared_keys import KeyRotation
+from quorate.model.security.shared_keys import KeyRotation
 from quorate.node.keys.certificate_signer import sign_for_cluster
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.cluster import CustomCertificate

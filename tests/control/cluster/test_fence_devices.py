@@ -9,8 +9,8 @@ from in_memory.node_in_memory import NodeInMemory
 from quorate.control.cluster.fence_devices import check_device, create_device, delete_device, list_devices, show_device
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.fencing import FenceAttempt, FenceHistory
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.fencing import FenceAttempt, FenceHistory
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.problems import Refused
 from quorate.ports.fencing import AgentResult
 from quorate.schema.fencing import NewFenceDevice

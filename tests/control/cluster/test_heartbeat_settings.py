@@ -19,7 +19,7 @@ from quorate.core.authority.timings import PROFILES, HeartbeatTiming
 from quorate.core.network.discovery import heartbeat_intervals_of, heartbeat_settings_of, timings_of
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.changes import PropertyChange
 

@@ -17,8 +17,8 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.network.discovery import discover, networks_without_heartbeats
 from quorate.model import keys
 from quorate.model.base import Value, replace
+from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.topology import AdaptersStatus, AdapterStatus
 from quorate.schema.changes import NewName, PropertyChange
 
 

@@ -25,7 +25,7 @@ from quorate.control.queries.resource_types import list_types
 from quorate.model import keys
 from quorate.model.backup.restore import RestoreRequest
 from quorate.model.base import replace
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.registered_type import MAX_CODE_BYTES, MAX_REGISTERED_TYPES, RegisteredType, version_of
 from quorate.model.resources.type_reports import TypesStatus
 from quorate.model.resources.workload import ResourceSpec

@@ -17,10 +17,10 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.membership.versions import level_problems
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.enrolment import EnrolmentRequest
-from quorate.model.membership import JoinRequest, MemberRecord
+from quorate.model.cluster.enrolment import EnrolmentRequest
+from quorate.model.cluster.membership import JoinRequest, MemberRecord
+from quorate.model.cluster.versions import Software
 from quorate.model.problems import Refused
-from quorate.model.versions import Software
 from quorate.schema.alerts import NewAlertReceiver
 from quorate.schema.tokens import TokenRequest
 from quorate.wire.join_token import decode_token

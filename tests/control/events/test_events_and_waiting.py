@@ -20,9 +20,9 @@ from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.core.membership.quarantine import quarantine_threshold
 from quorate.model import keys
 from quorate.model.base import Value, replace
-from quorate.model.fencing import FenceDevice
-from quorate.model.membership import CoordinatorRecord, MemberRecord, NodeFailures
-from quorate.model.nodes import NodeIntent
+from quorate.model.cluster.fencing import FenceDevice
+from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord, NodeFailures
+from quorate.model.cluster.nodes import NodeIntent
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupSetSpec, Reason

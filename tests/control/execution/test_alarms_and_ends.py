@@ -11,7 +11,7 @@ from quorate.control.execution.executor import TemporarilyRefused
 from quorate.control.execution.wait import until_node_stopped
 from quorate.control.nodes.drills import until_drill_ended
 from quorate.model import keys
-from quorate.model.drills import Drill, DrillState
+from quorate.model.cluster.drills import Drill, DrillState
 
 
 @pytest.mark.parametrize(

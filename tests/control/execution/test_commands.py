@@ -24,11 +24,11 @@ from quorate.core.placement.choose import rank_nodes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import MemberRecord
-from quorate.model.nodes import NodeIntent
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.nodes import NodeIntent
+from quorate.model.cluster.versions import Software
 from quorate.model.problems import error
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.versions import Software
 from quorate.schema.changes import PropertyChange
 from quorate.schema.groups import MoveRequest, NewGroup
 from quorate.schema.nodes import DrainRequest, ResumeRequest

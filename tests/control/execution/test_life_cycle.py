@@ -21,10 +21,10 @@ from quorate.control.nodes import properties as node_properties
 from quorate.control.queries.objects import show_group, show_resource
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.resources.resource_type import Characteristic, Manifest
 from quorate.model.resources.workload import ResourceState, group_state
-from quorate.model.topology import NetworkSpec
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.group_sets import GroupSetRequest
 from quorate.schema.groups import NewGroup

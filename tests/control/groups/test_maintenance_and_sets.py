@@ -94,7 +94,7 @@ async def test_move_to_a_paused_node_can_be_queued_and_cancelled(world: NodeInMe
 
 
 def _paused() -> Value:
-    from quorate.model.nodes import NodeIntent
+    from quorate.model.cluster.nodes import NodeIntent
 
     return NodeIntent(paused=True)
 

@@ -17,7 +17,7 @@ from quorate.control.groups.replicas import (
 )
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.problems import Refused
 from quorate.model.resources.replication import ReplicaRequest
 from quorate.schema.groups import ReplicaChoice

@@ -20,7 +20,7 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.changes import PropertyChange
 from quorate.schema.nodes import ConfirmOffRequest, EvictRequest

@@ -8,8 +8,8 @@ from in_memory.node_in_memory import NodeInMemory
 
 from quorate.control.groups.resource_definition import change_resource
 from quorate.model import keys
+from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.topology import NetworkSpec
 from quorate.schema.resources import ResourceChange
 
 

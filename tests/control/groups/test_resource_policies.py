@@ -25,13 +25,13 @@ from quorate.core.group_run import BringOnline, ForceOffline, GroupRun
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.formatting import times
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.problems import Refused
 from quorate.model.resources.health_check import CheckResult
 from quorate.model.resources.probation import check_id_of, digest_of
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupStatus, ResourceFlags, ResourceStatus
+from quorate.model.text.formatting import times
 from quorate.node.service.host_connection import flags_of
 from quorate.output.views import page_of
 from quorate.schema.groups import MoveRequest

@@ -26,9 +26,9 @@ from quorate.control.nodes import properties as node_properties
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import CorruptData, replace
-from quorate.model.history import MAX_PLAIN_BYTES, Edit, HistoryFloor, PastValues, pack, unpack
+from quorate.model.cluster.topology import NetworkSpec
+from quorate.model.history.changes import MAX_PLAIN_BYTES, Edit, HistoryFloor, PastValues, pack, unpack
 from quorate.model.problems import Refused
-from quorate.model.topology import NetworkSpec
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.fencing import FenceChange, NewFenceDevice

@@ -15,10 +15,10 @@ from quorate.control.groups import group_sets
 from quorate.control.history.set_properties import set_properties
 from quorate.model import keys
 from quorate.model.base import decode
-from quorate.model.enrolment import AuditRecord
+from quorate.model.cluster.enrolment import AuditRecord
+from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.topology import NetworkSpec
 from quorate.schema.group_sets import GroupSetRequest
 from quorate.schema.properties import ObjectPropertiesRequest, PropertyView, SetPropertiesRequest
 

@@ -18,9 +18,9 @@ from quorate.core.authority.step_context import CommitRequest, StepContext, atte
 from quorate.core.authority.timings import FAST
 from quorate.model import keys
 from quorate.model.base import decode
-from quorate.model.membership import Attestation, MemberRecord, SuspicionRecord
+from quorate.model.cluster.membership import Attestation, MemberRecord, SuspicionRecord
+from quorate.model.cluster.topology import PathsStatus
 from quorate.model.records import Put
-from quorate.model.topology import PathsStatus
 from quorate.schema.nodes import ConfirmOffRequest
 
 SUSPICION = SuspicionRecord(id="1.a.1", author=1, epoch=1)

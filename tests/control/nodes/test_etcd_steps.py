@@ -13,10 +13,10 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.membership.upgrade_order import next_upgrade, pending_upgrade
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.enrolment import EnrolmentRequest
-from quorate.model.etcd_versions import EtcdReport
+from quorate.model.cluster.enrolment import EnrolmentRequest
+from quorate.model.cluster.versions import OWN_SOFTWARE
+from quorate.model.quorum.etcd_versions import EtcdReport
 from quorate.model.quorum.store_member import MemberStatus
-from quorate.model.versions import OWN_SOFTWARE
 from quorate.schema.nodes import RebuildRequest
 
 OLD = EtcdReport(installed="3.5.16", running="3.5.16", data="3.5")

@@ -20,11 +20,11 @@ from quorate.control.nodes import pause_drain_stop as nodes
 from quorate.control.queries.objects import show_node
 from quorate.control.queries.status import cluster_status
 from quorate.model import keys
-from quorate.model.enrolment import EnrolmentRequest
-from quorate.model.membership import MemberRecord
-from quorate.model.nodes import EvictedNode
+from quorate.model.cluster.enrolment import EnrolmentRequest
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.nodes import EvictedNode
+from quorate.model.cluster.versions import LOWEST_RELEASE, RELEASE
 from quorate.model.problems import Refused
-from quorate.model.versions import LOWEST_RELEASE, RELEASE
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.cluster import DestroyRequest
 from quorate.schema.nodes import EvictRequest, ResumeRequest

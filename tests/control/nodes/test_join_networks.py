@@ -7,9 +7,9 @@ from in_memory.node_in_memory import NodeInMemory
 from quorate.control.nodes.join_networks import network_problems, new_networks, with_detected_networks
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.enrolment import EnrolmentRequest
-from quorate.model.membership import MemberRecord
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.enrolment import EnrolmentRequest
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.nodes import ClusterSpec
 
 
 def unfabricated(world: NodeInMemory) -> ClusterSpec:

@@ -14,14 +14,14 @@ from quorate.control.nodes import join_witness as witnesses
 from quorate.control.queries.quorum import show_quorum
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.enrolment import EnrolmentRequest
-from quorate.model.etcd_versions import EtcdReport
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.enrolment import EnrolmentRequest
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.versions import RELEASE, Software
 from quorate.model.problems import Refused
 from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
+from quorate.model.quorum.etcd_versions import EtcdReport
 from quorate.model.quorum.witness_host import WitnessRequest
-from quorate.model.shared_keys import KeyRotation, KeyStatus
-from quorate.model.versions import RELEASE, Software
+from quorate.model.security.shared_keys import KeyRotation, KeyStatus
 from quorate.schema.quorum import QuorumRequest
 from quorate.schema.tokens import TokenRequest
 from quorate.wire.join_token import decode_token

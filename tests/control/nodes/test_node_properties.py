@@ -11,7 +11,7 @@ from quorate.control.nodes.properties import change_node
 from quorate.control.queries.objects import show_node
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.properties import PropertyValue
 from quorate.schema.changes import PropertyChange
 

@@ -14,7 +14,7 @@ from quorate.control.groups.group import start_group
 from quorate.control.groups.move import move_group
 from quorate.control.nodes.operations import cancel_operation, list_operations
 from quorate.control.nodes.pause_drain_stop import drain_node, pause_node
-from quorate.model.nodes import NodeIntent
+from quorate.model.cluster.nodes import NodeIntent
 from quorate.schema.groups import MoveRequest
 from quorate.schema.nodes import DrainRequest
 

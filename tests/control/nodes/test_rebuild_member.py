@@ -14,11 +14,11 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.quorum.member_health import port_in_use_message
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.topology import PathsStatus
 from quorate.model.problems import Refused
 from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
 from quorate.model.quorum.store_member import FullDisk, MemberStatus
-from quorate.model.topology import PathsStatus
 from quorate.schema.nodes import RebuildRequest
 
 

@@ -16,8 +16,8 @@ from quorate.core.membership.upgrade_order import next_upgrade, pending_upgrade
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import MemberRecord
-from quorate.model.versions import Software
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.versions import Software
 from quorate.schema.nodes import ResumeRequest
 
 

@@ -12,7 +12,7 @@ from in_memory.node_in_memory import NodeInMemory, faces_world
 from quorate.control.groups.resource_definition import create_resource
 from quorate.control.queries.can_run import build_preflight, show_preflight
 from quorate.model import keys
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.problems import Refused
 from quorate.model.resources.node_check import NodeCheck, PreflightRequest, PreflightResult
 from quorate.model.resources.properties import PropertyValue

@@ -17,8 +17,8 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.quorum.light_witness_view import all_stopped_using_witness, wanted_holder
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import MemberRecord
-from quorate.model.nodes import NodeIntent
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.nodes import NodeIntent
 from quorate.model.problems import Refused
 from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
 from quorate.model.quorum.light_witness import BOTH, CLOSED

@@ -19,8 +19,8 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.membership.quarantine import quarantine_of, quarantine_threshold
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import JoinRequest, MemberRecord, NodeFailures
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.membership import JoinRequest, MemberRecord, NodeFailures
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused, error
 from quorate.model.records import Position, WatchEvent
 from quorate.schema.nodes import ResumeRequest

@@ -8,9 +8,9 @@ from quorate.control.queries.path_problems import joining_problem, path_problems
 from quorate.core.explain.remedies import steps_to_bring_node_up
 from quorate.core.network.blocked_heartbeats import BlockedPairTimers
 from quorate.model import keys
-from quorate.model.membership import JoinRequest, MemberRecord, SuspicionRecord
-from quorate.model.nodes import NodeSpec
-from quorate.model.topology import AdaptersStatus, AdapterStatus, NetworkSpec, PathsStatus
+from quorate.model.cluster.membership import JoinRequest, MemberRecord, SuspicionRecord
+from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus, NetworkSpec, PathsStatus
 
 
 def cluster(

@@ -18,11 +18,11 @@ from quorate.control.groups import resource_definition as resource_writing
 from quorate.control.nodes import properties as node_properties
 from quorate.control.queries.objects import show_group, show_resource
 from quorate.model import keys
+from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.common_properties import CLASSES, GROUP, RESOURCE, find_common, values_of
 from quorate.model.common_properties.unsupported import unsupported_reason
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyKind, PropertyValue
-from quorate.model.topology import NetworkSpec
 from quorate.schema.changes import PropertyChange
 from quorate.schema.group_sets import GroupSetRequest
 from quorate.schema.groups import NewGroup

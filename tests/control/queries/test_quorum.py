@@ -22,8 +22,8 @@ from quorate.core.quorum.outlook import forced_out_voters
 from quorate.core.quorum.votes import ForgetForcedQuorum, NodeVote, StoreMember, VoteState, next_vote_step
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import MemberRecord
-from quorate.model.nodes import NodeIntent, NodeSpec
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.nodes import NodeIntent, NodeSpec
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.quorum.configuration import ForcedQuorum, QuorumSpec, QuorumStatus
 from quorate.schema.quorum import QuorumRequest, QuorumView

@@ -12,8 +12,8 @@ from quorate.control.queries.status import cluster_status
 from quorate.core.drills import drill_violations
 from quorate.core.explain.replicas import catching_up_nodes, describe_replicas
 from quorate.model import keys
-from quorate.model.drills import Drill
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.drills import Drill
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.replication import Lag
 from quorate.output.cluster_summary import served_indicator
 from quorate.output.render import plain_lines

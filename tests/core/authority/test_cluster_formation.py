@@ -13,7 +13,7 @@ from quorate.core.authority.step_context import CommitRequest, Responded, StepCo
 from quorate.core.authority.timings import FAST
 from quorate.model import keys
 from quorate.model.base import decode, encode
-from quorate.model.membership import Attestation, CoordinatorRecord, MemberRecord, MemberState, SuspicionRecord
+from quorate.model.cluster.membership import Attestation, CoordinatorRecord, MemberRecord, MemberState, SuspicionRecord
 from quorate.model.records import Absent, CommitResult, Position, Put, Unchanged
 
 BOOT = "boot"

@@ -22,7 +22,7 @@ from quorate.core.authority.heartbeat_intervals import (
 from quorate.core.authority.timings import FAST, HeartbeatTiming
 from quorate.core.network.discovery import heartbeat_intervals_of, heartbeat_settings_of
 from quorate.model.base import decode, encode, replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 
 PLACES = st.builds(
     NodeLocation,

@@ -20,7 +20,7 @@ from quorate.core.authority.messages import Report
 from quorate.core.authority.step_context import StepContext
 from quorate.core.authority.timings import FAST
 from quorate.model import keys
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
 
 LIGHT = QuorumSpec(model="light_witness", kind="share", path="/mnt/w")

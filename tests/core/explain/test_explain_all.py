@@ -9,8 +9,8 @@ from quorate.core.explain.node import NodeExplanation, explain_node
 from quorate.core.explain.resource import ResourceExplanation, explain_resource
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
-from quorate.model.maintenance import Maintenance
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.nodes import ClusterSpec
+from quorate.model.resources.maintenance import Maintenance
 from quorate.model.resources.workload import Reason, ResourceStatus
 
 NOW = DecisionTime(1000.0)

@@ -10,9 +10,9 @@ from quorate.core.explain.node import NodeExplanation, explain_node
 from quorate.core.explain.resource import ResourceExplanation, explain_resource
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
-from quorate.model.maintenance import Maintenance
-from quorate.model.membership import Attestation, MemberRecord, SuspicionRecord
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.membership import Attestation, MemberRecord, SuspicionRecord
+from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.resources.maintenance import Maintenance
 from quorate.model.resources.workload import ResourceFlags, ResourceStatus
 
 NOW = DecisionTime(1000.0)

@@ -11,11 +11,11 @@ from quorate.core.placement.choose import rank_nodes
 from quorate.core.placement.state import PlacementState
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
-from quorate.model.maintenance import Maintenance
-from quorate.model.membership import JoinRequest, NodeFailures
-from quorate.model.nodes import ClusterSpec, NodeSpec
-from quorate.model.topology import PathsStatus
-from quorate.model.versions import RELEASE, Software
+from quorate.model.cluster.membership import JoinRequest, NodeFailures
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.topology import PathsStatus
+from quorate.model.cluster.versions import RELEASE, Software
+from quorate.model.resources.maintenance import Maintenance
 
 START = "start node n3 on its machine: systemctl start quorate"
 

@@ -11,8 +11,8 @@ from quorate.core.explain.remedies import (
     steps_to_survive_voter_loss,
 )
 from quorate.model import keys
-from quorate.model.membership import JoinRequest
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.membership import JoinRequest
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
 
 

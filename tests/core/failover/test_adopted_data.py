@@ -11,7 +11,7 @@ from quorate.core.replication.adoption import Adopt
 from quorate.core.replication.replica import Follow, Rebuild
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.nodes import NodeIntent
+from quorate.model.cluster.nodes import NodeIntent
 from quorate.model.problems import Refused
 from quorate.model.resources.workload import GroupIntent
 from quorate.node.service.decisions.group_owner import GroupOwner

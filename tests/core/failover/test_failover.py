@@ -9,7 +9,7 @@ from quorate.core.failover.batch import decide_batch
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import JoinRequest
+from quorate.model.cluster.membership import JoinRequest
 from quorate.model.records import Position, WatchEvent
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import Move, Reason

@@ -9,7 +9,7 @@ from in_memory.small_views import Cluster
 
 from quorate.core.failover.hanging_disk import may_reset_for
 from quorate.model import keys
-from quorate.model.membership import WatchdogStatus
+from quorate.model.cluster.membership import WatchdogStatus
 from quorate.model.resources.workload import GroupStatus, ResourceFlags, ResourceStatus
 
 

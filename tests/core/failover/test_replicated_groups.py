@@ -33,7 +33,7 @@ from quorate.core.replication.replica import Close, Create, Follow, Open, Rebuil
 from quorate.core.view.reasons import format_reason
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
 from quorate.model.records import CommitResult, Position
 from quorate.model.resources.replication import ALONE, CommitQuorum, DurabilityRecord, Lag, ReplicaDetails

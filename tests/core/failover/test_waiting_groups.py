@@ -12,11 +12,11 @@ from quorate.core.failover.failback import in_window
 from quorate.core.network.blocked_heartbeats import BlockedPairTimers
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
-from quorate.model.maintenance import Maintenance
-from quorate.model.membership import FormingRecord, JoinRequest, MemberRecord
-from quorate.model.nodes import ClusterIntent, ClusterSpec, NodeSpec
+from quorate.model.cluster.membership import FormingRecord, JoinRequest, MemberRecord
+from quorate.model.cluster.nodes import ClusterIntent, ClusterSpec, NodeSpec
+from quorate.model.cluster.topology import PathsStatus
+from quorate.model.resources.maintenance import Maintenance
 from quorate.model.resources.workload import CORE_GROUP, GroupStatus, Move, Reason, ResourceFlags, ResourceStatus
-from quorate.model.topology import PathsStatus
 
 FAILED = Reason(code="resource_failed_for_good", subject="r")
 

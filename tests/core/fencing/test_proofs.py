@@ -18,11 +18,11 @@ from quorate.core.fencing.targets import FenceTarget, fence_targets, fencing_tra
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.fencing import FenceDevice
-from quorate.model.membership import JoinRequest, MemberRecord, Proof
+from quorate.model.cluster.fencing import FenceDevice
+from quorate.model.cluster.membership import JoinRequest, MemberRecord, Proof
 from quorate.model.resources.proofs import PROOF_LEVELS, ProofLevel
 from quorate.model.resources.resource_type import Manifest
-from quorate.model.secret import Secret
+from quorate.model.security.secret import Secret
 
 
 def lost(proof: Proof = "lease_over", level: ProofLevel = "fenced") -> Cluster:

@@ -13,7 +13,7 @@ from quorate.core.authority.timings import CLOCK_RATE_BOUND
 from quorate.core.fencing.available_proof import nodes_without_automatic_proof
 from quorate.core.fencing.watchdog_proof import WatchdogTimers
 from quorate.model import keys
-from quorate.model.membership import MemberRecord, WatchdogStatus
+from quorate.model.cluster.membership import MemberRecord, WatchdogStatus
 from quorate.model.records import Put
 from quorate.model.resources.proofs import ProofLevel
 

@@ -31,10 +31,10 @@ from quorate.core.forecast.simulate_owner import simulate_assignment
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, encode
-from quorate.model.maintenance import Maintenance
+from quorate.model.cluster.nodes import ClusterSpec, NodeIntent, NodeSpec
 from quorate.model.messages.reasons import REASONS
-from quorate.model.nodes import ClusterSpec, NodeIntent, NodeSpec
 from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumSpec
+from quorate.model.resources.maintenance import Maintenance
 from quorate.model.resources.workload import FailRequest, GroupIntent
 
 

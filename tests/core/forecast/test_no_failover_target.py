@@ -6,7 +6,7 @@ from in_memory.small_views import Cluster
 
 from quorate.core.forecast.no_failover_target import search_groups_without_target
 from quorate.model import keys
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 
 
 def full(groups: int) -> Cluster:

@@ -11,7 +11,7 @@ from quorate.core.group_run.start_order import StartOrder, StartWait
 from quorate.core.view.decision_time import FutureTimes
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.resources.workload import CORE_GROUP, GroupSetSpec, GroupSpec, ResourceStatus
 
 

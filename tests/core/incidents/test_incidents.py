@@ -14,10 +14,10 @@ from quorate.core.incidents.recorder import MAX_OPEN_S, REPORT_WAIT_S, IncidentR
 from quorate.core.incidents.timeline import SETTLED_AFTER_S
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.incident import Incident, incident_sort_key
-from quorate.model.lapses import LapsesStatus, Resumption
-from quorate.model.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.lapses import LapsesStatus, Resumption
+from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
+from quorate.model.monitoring.incident import Incident, incident_sort_key
 from quorate.model.records import Position, WatchEvent
 from quorate.model.resources.workload import GroupStatus, Move, Reason, ResourceSpec, ResourceStatus
 

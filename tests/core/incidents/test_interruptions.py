@@ -6,10 +6,10 @@ from in_memory.small_views import Cluster
 
 from quorate.core.incidents.interruptions import EndedInterruption, InterruptionRecorder
 from quorate.model import keys
-from quorate.model.availability import Interruption
-from quorate.model.maintenance import Maintenance
-from quorate.model.nodes import ClusterIntent
+from quorate.model.cluster.nodes import ClusterIntent
+from quorate.model.monitoring.availability import Interruption
 from quorate.model.records import Position, WatchEvent
+from quorate.model.resources.maintenance import Maintenance
 
 EARLIER = Interruption(since_s=5.0, cause="node_failure")
 

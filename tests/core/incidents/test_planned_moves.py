@@ -8,7 +8,7 @@ from in_memory.small_views import Cluster
 
 from quorate.core.incidents.planned_moves import GROUPS_KEPT, QUIET_S, MoveRecorder, moves_sentence
 from quorate.model import keys
-from quorate.model.planned_moves import MovedGroup, PlannedMoves
+from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
 from quorate.model.resources.workload import Move
 
 

@@ -23,12 +23,12 @@ from quorate.core.membership.eviction_steps import (
 from quorate.core.quorum.light_witness_view import is_evicted_and_down
 from quorate.model import keys
 from quorate.model.base import decode, encode
-from quorate.model.membership import JoinRequest
-from quorate.model.nodes import EvictedNode, Eviction, NodeIntent, NodeSpec
+from quorate.model.cluster.membership import JoinRequest
+from quorate.model.cluster.nodes import EvictedNode, Eviction, NodeIntent, NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec, QuorumStatus
 from quorate.model.records import Delete, Position, Put, Unchanged, WatchEvent
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
-from quorate.model.shared_keys import KeyRotation
+from quorate.model.security.shared_keys import KeyRotation
 
 AT = "2027-01-15T08:00:00.000Z"
 

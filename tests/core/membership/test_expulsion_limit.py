@@ -10,9 +10,16 @@ from quorate.core.membership.expulsion_limit import expulsion_budget, left
 from quorate.core.membership.quarantine import SharedOutageTracker, failure_count_transaction
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
-from quorate.model.fencing import FenceDevice
-from quorate.model.membership import Attestation, JoinRequest, MemberRecord, NodeFailures, Proof, SuspicionRecord
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.fencing import FenceDevice
+from quorate.model.cluster.membership import (
+    Attestation,
+    JoinRequest,
+    MemberRecord,
+    NodeFailures,
+    Proof,
+    SuspicionRecord,
+)
+from quorate.model.cluster.nodes import ClusterSpec
 
 
 def made(nodes: int = 5, *, limit: int = 2, released_s: float = 0.0) -> Cluster:

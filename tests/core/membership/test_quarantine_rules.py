@@ -17,8 +17,8 @@ from quorate.core.membership.quarantine import (
 )
 from quorate.model import keys
 from quorate.model.base import decode
-from quorate.model.membership import JoinRequest, MemberRecord, NodeFailures, Proof
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.membership import JoinRequest, MemberRecord, NodeFailures, Proof
+from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.records import Unchanged
 
 HOUR_S = 3600.0

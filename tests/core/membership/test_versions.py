@@ -15,9 +15,9 @@ from quorate.core.authority.timings import FAST
 from quorate.core.membership.admission_rules import admission_obstacle, barred_nodes
 from quorate.core.membership.versions import ReleaseRange, incompatibility, release_range
 from quorate.model import keys
-from quorate.model.membership import JoinRequest
-from quorate.model.nodes import ClusterSpec
-from quorate.model.versions import LOWEST_RELEASE, OWN_SOFTWARE, RELEASE, VERSION, Software
+from quorate.model.cluster.membership import JoinRequest
+from quorate.model.cluster.nodes import ClusterSpec
+from quorate.model.cluster.versions import LOWEST_RELEASE, OWN_SOFTWARE, RELEASE, VERSION, Software
 
 
 def runs(release: int, lowest: int) -> Software:

@@ -18,8 +18,8 @@ from quorate.core.network.discovery import (
     reportable_adapters,
 )
 from quorate.model import keys
-from quorate.model.nodes import ClusterSpec, NodeSpec
-from quorate.model.topology import AdaptersStatus, AdapterStatus, NetworkSpec
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus, NetworkSpec
 
 CLUSTER = "3b6bb8b8-0000-4000-8000-000000000001"
 

@@ -11,9 +11,9 @@ from quorate.core.network.network_state import NetworkStatus, network_status
 from quorate.core.network.paths import PathState
 from quorate.model import keys
 from quorate.model.base import decode
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus, NetworkSpec, PathsStatus
 from quorate.model.records import Put
-from quorate.model.topology import AdaptersStatus, AdapterStatus, NetworkSpec, PathsStatus
 from quorate.node.service.decisions.node_status import report_paths
 
 NETWORK = NetworkSpec(id="net", name="a", prefixes=("10.77.1.0/24",))

@@ -10,7 +10,7 @@ from quorate.core.placement.preemption import plan_preemption
 from quorate.core.placement.ranking import PlacementMode
 from quorate.core.placement.state import PlacementState
 from quorate.model import keys
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.resources.workload import Assignment, GroupSpec
 
 

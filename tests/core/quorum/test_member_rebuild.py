@@ -8,8 +8,8 @@ from in_memory.small_views import Cluster
 from quorate.core.network.discovery import is_other_machine
 from quorate.core.quorum.member_rebuild import DUPLICATE_DETECTION_S, rebuild_obstacle
 from quorate.model import keys
-from quorate.model.nodes import NodeSpec
-from quorate.model.topology import AdaptersStatus, AdapterStatus, PathsStatus
+from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus, PathsStatus
 
 NOW_S = 5000.0
 

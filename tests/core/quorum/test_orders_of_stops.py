@@ -21,7 +21,7 @@ from quorate.core.quorum.light_witness import ReplaceRecord, WaitingTimes, Witne
 from quorate.core.quorum.recovery import plan_force_quorum
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumSpec, QuorumStatus
 from quorate.model.quorum.light_witness import BOTH, next_record
 from quorate.model.quorum.member_log import MemberLog

@@ -7,7 +7,7 @@ from in_memory.small_views import Cluster
 
 from quorate.core.quorum.vote_of_stopping_node import gives_up_vote_when_stopping
 from quorate.model import keys
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QUORUM_VOTER, QuorumSpec, QuorumStatus
 
 

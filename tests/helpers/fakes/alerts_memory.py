@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from quorate.model.alerts import AlertReceiver
 from quorate.model.base import MutableState
+from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.ports.alerts import AlertMessage
 
 

@@ -10,7 +10,7 @@ from in_memory.node_in_memory import NodeInMemory
 
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.workload import ResourceState, ResourceStatus
 
 ERROR: Final = "the program exited with status 1"

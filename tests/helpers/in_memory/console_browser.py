@@ -25,9 +25,9 @@ from quorate.control.cluster.sessions import set_password
 from quorate.control.groups.group import start_group
 from quorate.control.local_time import month_at
 from quorate.model import keys
-from quorate.model.alerts import Alert, Delivery
-from quorate.model.availability import CauseTotal, GroupAvailability
-from quorate.model.drills import Drill, DrilledGroup
+from quorate.model.cluster.drills import Drill, DrilledGroup
+from quorate.model.monitoring.alerts import Alert, Delivery
+from quorate.model.monitoring.availability import CauseTotal, GroupAvailability
 from quorate.node.config.paths import FilePaths
 from quorate.schema.alerts import NewAlertReceiver
 from quorate.web.app import Console

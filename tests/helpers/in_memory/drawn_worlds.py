@@ -18,8 +18,8 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace
-from quorate.model.membership import MemberRecord
-from quorate.model.nodes import ClusterSpec, NodeIntent, NodeSpec
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.nodes import ClusterSpec, NodeIntent, NodeSpec
 from quorate.model.records import Position, Put, WatchEvent
 from quorate.model.resources.workload import (
     Assignment,

@@ -7,7 +7,7 @@ from in_memory.small_views import paths_report
 
 from quorate.core.network.paths import PathState
 from quorate.model import keys
-from quorate.model.topology import AdaptersStatus, AdapterStatus, NetworkSpec
+from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus, NetworkSpec
 
 
 async def add_networks(world: NodeInMemory) -> None:

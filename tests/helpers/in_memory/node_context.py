@@ -11,8 +11,8 @@ from quorate.core.authority.membership import Membership
 from quorate.core.network.discovery import timings_of
 from quorate.model import keys
 from quorate.model.base import Value, encode
-from quorate.model.membership import MemberRecord
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.records import Position, WatchEvent
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths

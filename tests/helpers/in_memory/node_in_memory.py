@@ -34,15 +34,15 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace
-from quorate.model.membership import CoordinatorRecord, MemberRecord
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.versions import RELEASE
 from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import StorageKind
 from quorate.model.records import Delete, Put
 from quorate.model.resources.node_check import NodeCheck, PreflightRequest, PreflightResult
 from quorate.model.resources.workload import Assignment, GroupStatus, ResourceState, ResourceStatus, should_be_online
-from quorate.model.users import RoleName, UserCertificate
-from quorate.model.versions import RELEASE
+from quorate.model.security.users import RoleName, UserCertificate
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.witness_log import SeenWitnessLog
 from quorate.node.keys.certificate_signer import CertificateSigner, issue_credentials, node_files

@@ -9,8 +9,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import Value, encode
-from quorate.model.membership import CoordinatorRecord, MemberRecord
-from quorate.model.nodes import NodeIntent, NodeSpec
+from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
+from quorate.model.cluster.nodes import NodeIntent, NodeSpec
+from quorate.model.cluster.topology import PathsStatus
 from quorate.model.records import Position, WatchEvent
 from quorate.model.resources.workload import (
     Assignment,
@@ -21,7 +22,6 @@ from quorate.model.resources.workload import (
     ResourceSpec,
     ResourceStatus,
 )
-from quorate.model.topology import PathsStatus
 
 
 class Cluster:

@@ -14,7 +14,7 @@ from quorate.core.authority.membership import Membership
 from quorate.core.authority.messages import Heard, Report
 from quorate.core.authority.timings import FAST
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings

@@ -7,7 +7,7 @@ declared down.
 from __future__ import annotations
 
 from quorate.model.base import MutableState
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.nodes import ClusterSpec
 
 SHIPPED = ClusterSpec(name="sim", id="sim")
 """A cluster with the defaults that users get."""

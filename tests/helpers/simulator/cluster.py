@@ -16,12 +16,12 @@ from quorate.core.membership.quarantine import quarantine_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
-from quorate.model.membership import MemberRecord
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.records import Put, Write
 from quorate.model.resources.workload import Assignment, GroupIntent, GroupSpec, ResourceSpec
-from quorate.model.topology import NetworkSpec
 from simulator.checkers import SHIPPED, Checker
 from simulator.connections import Media
 from simulator.fault_effects import Troubles

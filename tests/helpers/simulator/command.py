@@ -16,7 +16,7 @@ import click
 
 from quorate.cli.session import refuse_options
 from quorate.cli.terminal import say, say_json, say_progress
-from quorate.model.formatting import pluralize
+from quorate.model.text.formatting import pluralize
 from simulator.broken_rules.rules import BrokenRule
 from simulator.random_cluster import draw, draw_with_few_voters, draw_with_silences, draw_with_storage
 from simulator.recovery.episodes import run_episodes

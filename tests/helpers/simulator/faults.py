@@ -7,7 +7,7 @@ from typing import Final
 
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
-from quorate.model.nodes import ProfileName
+from quorate.model.cluster.nodes import ProfileName
 from quorate.model.records import Put
 from quorate.model.resources.workload import GroupIntent, Move
 from simulator.cluster import SimCluster

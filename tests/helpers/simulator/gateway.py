@@ -5,7 +5,7 @@ from __future__ import annotations
 from quorate.core.eligibility.check_evaluator import CheckEvaluator
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
-from quorate.model.checks import CheckSpec
+from quorate.model.cluster.checks import CheckSpec
 from quorate.model.records import Put
 from quorate.model.resources.workload import Assignment, GroupSpec
 from simulator.cluster import SimCluster

@@ -13,7 +13,7 @@ from quorate.core.authority.timings import DEFAULT, HeartbeatTiming, LeaseTimes,
 from quorate.core.quorum.member_rollback import RESPONSE_TIMEOUT_S
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.model.base import LocalValue
-from quorate.model.nodes import ProfileName
+from quorate.model.cluster.nodes import ProfileName
 from quorate.model.resources.proofs import ProofLevel
 from quorate.model.resources.workload import StopFailureAction
 from simulator.broken_rules.rules import BrokenRule, Parts

@@ -6,7 +6,7 @@ import random
 
 from quorate.core.authority.timings import LeaseTimes, Timings
 from quorate.model.base import replace
-from quorate.model.nodes import ProfileName
+from quorate.model.cluster.nodes import ProfileName
 from simulator.fault_effects import RECOVERY_FACTOR
 from simulator.options import Fault, FaultKind
 from simulator.sentinel_process import SLOW_CONFIRMATION_S

@@ -13,7 +13,7 @@ from fakes.store_engine import MemoryEngine
 
 from quorate.model import keys
 from quorate.model.base import decode
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.records import CommitResult, Guard, Put, StoreSnapshot, Write
 from quorate.model.resources.workload import GroupIntent
 from quorate.node.store_client import MAX_READ_ATTEMPTS, RESEND_AFTER

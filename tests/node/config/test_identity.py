@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from user_folders import files_below
 
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
 from quorate.node.config.identity import (
     Identity,

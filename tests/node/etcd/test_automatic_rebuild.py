@@ -15,7 +15,7 @@ from quorate.core.quorum.member_rebuild import can_resync_member, only_other_vot
 from quorate.core.quorum.member_rollback import LogAhead, OlderLog
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.member_log import MemberLog
 from quorate.node.config.settings import Settings

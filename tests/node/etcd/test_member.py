@@ -15,7 +15,7 @@ from quorate.adapters.etcd.client import EtcdClient
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import Position, WatchEvent
 from quorate.node.config.identity import write_file
 from quorate.node.config.settings import Settings

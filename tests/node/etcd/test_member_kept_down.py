@@ -10,7 +10,7 @@ from in_memory.task_context import REPORT, GivenContext
 
 from quorate.core.authority.messages import Heard, Peer
 from quorate.model.base import replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.member_log import MemberLog
 from quorate.node.config.paths import FilePaths

@@ -18,8 +18,8 @@ from quorate.adapters.etcd.client import ADMIN_TIMEOUT_S, EtcdClient
 from quorate.adapters.etcd.messages import Member
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
-from quorate.model.membership import CoordinatorRecord
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.membership import CoordinatorRecord
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import Position, Put, Unchanged, WatchEvent
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.member import LocalMember

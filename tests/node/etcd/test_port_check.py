@@ -12,7 +12,7 @@ import pytest
 from in_memory.task_context import GivenContext
 
 from quorate.model.base import replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.node.etcd.port_check import PortCheck
 
 

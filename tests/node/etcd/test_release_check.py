@@ -11,7 +11,7 @@ import pytest
 from user_folders import files_below
 
 from quorate.model.base import encode
-from quorate.model.etcd_versions import EtcdVersions
+from quorate.model.quorum.etcd_versions import EtcdVersions
 from quorate.node.config.paths import ROOT_VARIABLE, FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.release_check import check_etcd, check_version, parse_version

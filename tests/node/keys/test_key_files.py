@@ -13,7 +13,7 @@ from in_memory.node_in_memory import make_pki, node_spec
 from quorate.adapters import pki
 from quorate.api.listeners.identity import TlsPaths, server_context
 from quorate.files import key_names
-from quorate.model.shared_keys import NodeKeys
+from quorate.model.security.shared_keys import NodeKeys
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys import key_files
 

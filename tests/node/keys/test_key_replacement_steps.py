@@ -17,9 +17,9 @@ from quorate.core.authority.messages import Heard, Peer
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import MemberRecord
-from quorate.model.nodes import EvictedNode, NodeSpec
-from quorate.model.shared_keys import KeyRotation, KeyStatus, split_pem_bundle
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.nodes import EvictedNode, NodeSpec
+from quorate.model.security.shared_keys import KeyRotation, KeyStatus, split_pem_bundle
 from quorate.node.keys import key_files
 from quorate.node.keys.certificate_renewal import CA_WARN_DAYS, CertificateRenewalTask
 from quorate.node.keys.key_replacement import FETCH_ANYWAY_EVERY, KeyReplacementTask

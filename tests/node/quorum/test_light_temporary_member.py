@@ -8,7 +8,7 @@ import pytest
 from in_memory.node_context import SmallNode
 
 from quorate.adapters.etcd.messages import Member
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.node.quorum.light_temporary_member import LightTemporaryMember
 from quorate.node.quorum.light_witness import LightWitnessTask
 

@@ -9,8 +9,8 @@ from in_memory.node_context import CLUSTER, SmallNode
 
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.nodes import NodeSpec
-from quorate.model.topology import NetworkSpec
+from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.cluster.topology import NetworkSpec
 from quorate.node.service.peers import PeerEndpoints
 from quorate.wire import sentinel_channel as channel
 

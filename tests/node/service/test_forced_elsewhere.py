@@ -13,8 +13,8 @@ from quorate.core.authority.messages import Heard, Peer
 from quorate.core.quorum.recovery import plan_force_quorum
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.membership import CoordinatorRecord
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.membership import CoordinatorRecord
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import Put
 from quorate.node.service.forced_elsewhere import abandon_replaced_store, replaced_node_problems
 from quorate.node.service.peers import PeerEndpoints

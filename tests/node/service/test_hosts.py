@@ -23,8 +23,8 @@ from quorate.core.replication.replica import Open, ReplicaState, Seal
 from quorate.model import keys
 from quorate.model.backup.checkpoint import Checkpoint
 from quorate.model.base import Value, decode, encode, replace
-from quorate.model.membership import CoordinatorRecord, MemberRecord
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import KeyValue, Position, Put, WatchEvent
 from quorate.model.resources.workload import (
     Assignment,

@@ -16,8 +16,8 @@ from quorate.core.authority.step_context import CommitRequest
 from quorate.core.authority.timings import FAST
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.membership import CoordinatorRecord, MemberRecord
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import Position
 from quorate.node.config.settings import Settings
 from quorate.node.service.link_wait import LinkWait, lost_addresses, missing

@@ -15,7 +15,7 @@ from in_memory.task_context import REPORT
 from quorate.core.authority.messages import Heard, Peer
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.nodes import NodeIntent
+from quorate.model.cluster.nodes import NodeIntent
 from quorate.model.records import Put
 from quorate.model.resources.workload import Assignment, GroupSpec, ResourceSpec
 from quorate.node.service.decision_log import DecisionLog

@@ -25,7 +25,7 @@ from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.base import replace as changed
-from quorate.model.enrolment import EnrolmentRequest, EnrolmentResponse
+from quorate.model.cluster.enrolment import EnrolmentRequest, EnrolmentResponse
 from quorate.model.problems import Refused
 from quorate.model.quorum.witness_host import WitnessRequest, WitnessResponse
 from quorate.node.config.identity import Identity, load_identity, load_saved_cluster

@@ -8,7 +8,7 @@ import pytest
 from in_memory.data_files import write_data_file
 
 from quorate.model.base import encode
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
 from quorate.node.config.identity import Identity, SavedCluster, save_cluster, write_file
 from quorate.node.config.paths import FilePaths

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from user_folders import files_below
 
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.nodes import ClusterSpec
 from quorate.node.config.identity import SavedCluster, save_cluster
 from quorate.node.config.paths import ROOT_VARIABLE, FilePaths
 from quorate.node.service.load_context import PREVENT_QUORUM_VARIABLE, load_context

@@ -23,7 +23,7 @@ from quorate.control.cluster.alert_receivers import (
 )
 from quorate.core.alerts.cluster_alerts import HOLD_S
 from quorate.model import keys
-from quorate.model.alerts import Alert, AlertReceiver
+from quorate.model.monitoring.alerts import Alert, AlertReceiver
 from quorate.model.problems import Problem, error
 from quorate.node.tasks.alerts import AlertTask
 from quorate.ports.alerts import AlertMessage

@@ -16,7 +16,7 @@ from quorate.control.groups.group import start_group, stop_group
 from quorate.control.queries.availability import list_availability
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import MemberRecord, SuspicionRecord
+from quorate.model.cluster.membership import MemberRecord, SuspicionRecord
 from quorate.model.resources.workload import ResourceState, ResourceStatus
 from quorate.node.tasks.availability import AvailabilityTask
 from quorate.output.availability import availability_page

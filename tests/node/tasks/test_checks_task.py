@@ -14,7 +14,7 @@ from decisions.small_cluster import SmallCluster
 from quorate.core.eligibility.check_evaluator import CheckEvaluator
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.checks import CheckReport, CheckSpec
+from quorate.model.cluster.checks import CheckReport, CheckSpec
 from quorate.model.records import Delete, Put
 from quorate.node.tasks.check_targets import CheckTargets
 from quorate.node.tasks.checks import CheckTask

@@ -27,8 +27,8 @@ from quorate.core.housekeeping.history_retention import DAY_S
 from quorate.model import keys
 from quorate.model.backup.archive import BackupArchive, BackupEntry
 from quorate.model.base import replace
-from quorate.model.enrolment import TokenRecord
-from quorate.model.membership import CoordinatorRecord
+from quorate.model.cluster.enrolment import TokenRecord
+from quorate.model.cluster.membership import CoordinatorRecord
 from quorate.model.problems import Refused
 from quorate.model.records import CommitResult, Guard, StoreSnapshot, Write
 from quorate.node.config.paths import FilePaths

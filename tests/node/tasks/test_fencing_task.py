@@ -21,11 +21,11 @@ from quorate.core.fencing.targets import FenceTarget, fence_levels, fence_target
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace
-from quorate.model.fencing import FenceDevice, FenceHistory
-from quorate.model.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.fencing import FenceDevice, FenceHistory
+from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, MemberRecord, SuspicionRecord
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import Put, WatchEvent
-from quorate.model.secret import fence_binding
+from quorate.model.security.secret import fence_binding
 from quorate.node.tasks.fencing import SELF_FENCE_GRACE_S, FencingTask
 from quorate.ports.fencing import AgentResult
 

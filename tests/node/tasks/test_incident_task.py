@@ -17,8 +17,8 @@ from quorate.control.groups.move import move_group
 from quorate.control.history.past_changes import list_history, show_change
 from quorate.core.incidents.planned_moves import QUIET_S
 from quorate.model import keys
-from quorate.model.membership import MemberRecord
-from quorate.model.planned_moves import MovedGroup, PlannedMoves
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
 from quorate.node.tasks.incidents import PLANNED_MOVES_KEPT, IncidentTask
 from quorate.output.changes import change_line
 from quorate.output.times import Clock

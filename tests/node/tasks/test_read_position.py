@@ -11,7 +11,7 @@ from in_memory.task_context import GivenContext
 
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.membership import FormingRecord
+from quorate.model.cluster.membership import FormingRecord
 from quorate.node.tasks.read_position import ReadPosition, ReadPositionTask
 
 READ = ReadPosition(generation=1, revision=100, formed=40)

@@ -7,7 +7,7 @@ from in_memory.node_in_memory import NodeInMemory
 from in_memory.task_context import GivenContext
 
 from quorate.model import keys
-from quorate.model.membership import JoinRequest, MemberRecord, MemberState
+from quorate.model.cluster.membership import JoinRequest, MemberRecord, MemberState
 from quorate.node.tasks.networks import NetworkTask
 
 OWN = "1.own"

@@ -19,8 +19,8 @@ from own_user import OWN_USER
 
 from quorate.files.processes import read_process
 from quorate.model import keys
-from quorate.model.maintenance import Maintenance
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.nodes import ClusterSpec
+from quorate.model.resources.maintenance import Maintenance
 from quorate.model.resources.replication import Adoption, ReplicationRecord
 from quorate.node.tasks.unmanaged_servers import GRACE_S, JOIN_TIMEOUT_S, REPORT_STOPPED_S, UnmanagedServerTask
 from quorate.resources.server_processes import REDIS_IDENTITY

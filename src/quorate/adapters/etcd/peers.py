@@ -14,7 +14,7 @@ import msgspec
 
 from quorate.adapters.etcd.messages import Member
 from quorate.model.base import DECODING_ERRORS, CorruptData, LocalValue, decode, replace
-from quorate.model.etcd_versions import format_version, numbers
+from quorate.model.quorum.etcd_versions import format_version, numbers
 from quorate.model.quorum.witness_host import WitnessStatus
 
 TIMEOUT_S: Final = 1.0

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Literal
 
 from quorate.model.base import LocalValue
-from quorate.model.etcd_versions import numbers
+from quorate.model.quorum.etcd_versions import numbers
 
 BINARY_ENVIRONMENT = "QUORATE_ETCD"
 BUNDLED_BINARY = Path(sys.prefix) / "bin" / "etcd"

@@ -28,7 +28,7 @@ from quorate.adapters.process.sandbox import ALL_PROCESSES, LaunchFailed, Sandbo
 from quorate.adapters.process.weak_sandbox import WeakSandbox
 from quorate.files.lab_isolation import has_weak_isolation
 from quorate.model.base import LocalValue
-from quorate.model.secret_mask import complete_lines
+from quorate.model.security.secret_mask import complete_lines
 from quorate.runtime.process_setup import quorate_environment
 from quorate.runtime.tasks import start_task
 

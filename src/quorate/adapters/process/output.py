@@ -18,7 +18,7 @@ from typing import Final
 
 from quorate.adapters.process.account import Account
 from quorate.files.paths import FileLocation, UnsafePath, locate_file, open_regular
-from quorate.model.secret_mask import MaskedStream, SecretMask
+from quorate.model.security.secret_mask import MaskedStream, SecretMask
 
 PERIOD_S: Final = 10.0
 MAX_LINES: Final = 1000

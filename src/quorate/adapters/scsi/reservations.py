@@ -7,7 +7,7 @@ from typing import Final
 
 from quorate.adapters.scsi import commands
 from quorate.adapters.scsi.commands import Action, Reservation, ReservationType, ScsiProblem, ScsiResponse, Transport
-from quorate.model.formatting import readable
+from quorate.model.text.formatting import readable
 
 TRIES: Final = 8
 """Maximum attempts per command. A device reports UNIT ATTENTION once per event, and can briefly be BUSY."""

@@ -11,7 +11,7 @@ from quorate.control.history import past_changes as history_reading
 from quorate.control.history import revert as reverting
 from quorate.model.backup.archive import BackupArchive, BackupRequest
 from quorate.model.backup.restore import RestoreRequest, RestoreResult
-from quorate.model.history import Difference, RevertRequest
+from quorate.model.history.changes import Difference, RevertRequest
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.history import PastChanges
 

@@ -21,8 +21,8 @@ from quorate.control.execution.lookup import find_group, find_resource
 from quorate.control.execution.wait import Condition, all_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, Value, replace
-from quorate.model.formatting import pluralize
 from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error, quoted
+from quorate.model.text.formatting import pluralize
 from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeRequest, ChangeResponse, SeveralChanges
 

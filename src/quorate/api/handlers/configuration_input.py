@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from typing import Any, TypeVar
 
 from quorate.api.inputs import read_fields
-from quorate.model.amounts import parse_amount
 from quorate.model.base import Value, replace
 from quorate.model.problems import Problem, Refused, error, quoted
+from quorate.model.text.amounts import parse_amount
 from quorate.schema.checks import CheckSettings
 from quorate.schema.configuration import (
     AlertReceiverEntry,

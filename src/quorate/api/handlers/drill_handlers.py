@@ -7,7 +7,7 @@ from quorate.control.local_time import decision_time_at
 from quorate.control.nodes import drills
 from quorate.core.drills import drill_violations
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.drills import Drill
+from quorate.model.cluster.drills import Drill
 from quorate.model.problems import Problem, Refused
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.drills import NewDrill

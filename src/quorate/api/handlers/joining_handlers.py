@@ -13,7 +13,7 @@ from quorate.control.nodes import join as enrolment
 from quorate.control.nodes import join_tokens as tokens
 from quorate.control.nodes import join_witness as witnesses
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.enrolment import EnrolmentRequest, EnrolmentResponse
+from quorate.model.cluster.enrolment import EnrolmentRequest, EnrolmentResponse
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.member_log import MemberLog
 from quorate.model.quorum.witness_host import (

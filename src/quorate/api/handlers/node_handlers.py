@@ -18,7 +18,7 @@ from quorate.control.queries import paths as path_views
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import CorruptData, decode, replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused
 from quorate.runtime.threads import in_thread
 from quorate.schema.changes import ChangeResponse

@@ -15,7 +15,7 @@ from quorate.control.queries import can_run as checks
 from quorate.core.placement.replicas import possible_nodes
 from quorate.core.view.reasons import node_name
 from quorate.model.base import CorruptData, decode, encode, replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors
 from quorate.model.resources.node_check import LONG_PREFLIGHT_TIMEOUT_S, NOT_RUNNING, PreflightRequest, PreflightResult
 from quorate.model.resources.node_values import values_on

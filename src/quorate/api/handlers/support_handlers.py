@@ -10,7 +10,7 @@ from quorate.api.inputs import read_limit
 from quorate.control.cluster import alert_receivers
 from quorate.control.execution.lookup import find_instance_resource, parse_uint, require
 from quorate.model.base import CorruptData, decode, encode, replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused
 from quorate.model.resources.clones import instance_node, stored_id
 from quorate.schema.alerts import AlertTest

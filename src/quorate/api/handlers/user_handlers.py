@@ -13,8 +13,8 @@ from quorate.control.execution.executor import MAX_ATTEMPTS, ChangeOutcomeUnknow
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.core.view.core_group import cluster_addresses
 from quorate.model.problems import Refused, error
-from quorate.model.sessions import LINK_TTL_S
-from quorate.model.users import UserCertificate
+from quorate.model.security.sessions import LINK_TTL_S
+from quorate.model.security.users import UserCertificate
 from quorate.schema.changes import ChangeResponse
 from quorate.schema.users import (
     CertificateRenewalRequest,

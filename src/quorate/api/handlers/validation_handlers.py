@@ -15,7 +15,7 @@ from quorate.control.queries.paths import peers_up
 from quorate.control.queries.validation import joining_refusals, validation_report
 from quorate.core.view.reasons import node_name
 from quorate.model.base import CorruptData, decode, encode, replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.schema.probes import JoiningCheck, JoiningResponse, ProbePlan, SentProbes
 from quorate.schema.validation import MachineFacts, ValidationReport
 

@@ -19,8 +19,8 @@ from quorate.client.async_link import AsyncLink
 from quorate.client.connection import Connection
 from quorate.client.endpoints import find_endpoints
 from quorate.model.base import Value
-from quorate.model.formatting import pluralize, printable_text
 from quorate.model.problems import Refused
+from quorate.model.text.formatting import pluralize, printable_text
 from quorate.output.actions import ACTIONS, Kind
 from quorate.output.changes import latest_lines
 from quorate.output.cluster_summary import (

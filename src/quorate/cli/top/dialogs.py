@@ -17,8 +17,8 @@ from textual.widgets.option_list import Option
 
 from quorate.cli.top.rows import SIGNS
 from quorate.client import AsyncCluster, CallFailed
-from quorate.model.formatting import printable_text
 from quorate.model.problems import Problem, Refused
+from quorate.model.text.formatting import printable_text
 from quorate.output.actions import ACTIONS, Consequences, Kind, action_path, command_line, consequences
 from quorate.runtime.overriding import override
 from quorate.schema.changes import ChangeResponse

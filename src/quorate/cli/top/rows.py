@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.formatting import capitalized, join_names, pluralize, printable_text, readable
+from quorate.model.text.formatting import capitalized, join_names, pluralize, printable_text, readable
 from quorate.output.actions import Kind
 from quorate.output.badges import Badge, group_badge, node_badge, resource_badge
 from quorate.output.cluster_summary import ClusterSummary, is_served, next_owners, node_losses, without_failover_target

@@ -20,7 +20,7 @@ from quorate.core.view.reasons import node_name
 from quorate.model import keys as db
 from quorate.model.backup.archive import BACKUP_FORMAT, BackupArchive, BackupEntry, BackupManifest, ScryptParameters
 from quorate.model.base import replace
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.records import StoreSnapshot
 from quorate.ports.secret_keys import SecretKeys
 from quorate.runtime.threads import in_thread

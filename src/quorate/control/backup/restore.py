@@ -47,10 +47,10 @@ from quorate.core.view.reasons import node_name
 from quorate.model.backup.archive import Backup
 from quorate.model.backup.restore import RestoreItem, RestoreRequest, RestoreResult
 from quorate.model.base import CorruptData, replace
+from quorate.model.cluster.versions import LOWEST_RELEASE
 from quorate.model.problems import Problem, Refused, Severity, error, has_errors, warning
 from quorate.model.records import StoreSnapshot
 from quorate.model.resources.workload import GroupIntent, GroupSpec, wants_online
-from quorate.model.versions import LOWEST_RELEASE
 from quorate.ports.secret_keys import SecretKeys
 from quorate.runtime.threads import in_thread
 from quorate.wire.backup_archive import read_archive

@@ -9,7 +9,7 @@ from quorate.control.execution.group_state import removed_label_problems
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, warning
 from quorate.model.quorum.configuration import QuorumSpec
 

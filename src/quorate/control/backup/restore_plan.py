@@ -28,20 +28,20 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import created_domains
 from quorate.model import keys
-from quorate.model.alerts import AlertReceiver
 from quorate.model.backup.restore import RestoreItem
 from quorate.model.base import MutableState, Value, replace
-from quorate.model.checks import CheckSpec
+from quorate.model.cluster.checks import CheckSpec
+from quorate.model.cluster.fencing import FenceDevice
+from quorate.model.cluster.nodes import ClusterSpec
+from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.common_properties import CLUSTER_PROPERTIES
-from quorate.model.fencing import FenceDevice
-from quorate.model.nodes import ClusterSpec
+from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.problems import Problem, warning
 from quorate.model.records import Absent, Guard, Put, StoreSnapshot, Unchanged, Write, guard
 from quorate.model.resources.clones import stored_id
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec
-from quorate.model.secret import Secret
-from quorate.model.topology import NetworkSpec
+from quorate.model.security.secret import Secret
 
 MAX_BATCH_WRITES: Final = 1000
 """The maximum number of writes in one transaction. The store accepts up to 2048 guards and 2048 writes."""

@@ -25,15 +25,16 @@ from quorate.control.execution.lookup import find_node
 from quorate.control.groups.durability import NODE_LIST_PROPERTIES
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.alerts import AlertReceiver
 from quorate.model.backup.archive import Backup, BackupEntry
 from quorate.model.backup.checkpoint import CHUNK_BYTES, CheckpointState
 from quorate.model.base import CorruptData, MutableState, decode, encode, replace
-from quorate.model.checks import CheckSpec
+from quorate.model.cluster.checks import CheckSpec
+from quorate.model.cluster.fault_domains import FaultDomainTree
+from quorate.model.cluster.fencing import FenceDevice
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.common_properties import NODE
-from quorate.model.fault_domains import FaultDomainTree
-from quorate.model.fencing import FenceDevice
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.problems import Problem, error, similar_name, warning
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.resources.database_jobs import BACKUP_RECORD
@@ -42,7 +43,6 @@ from quorate.model.resources.names import full_name
 from quorate.model.resources.node_values import node_of, translate_nodes
 from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.workload import GroupIntent, GroupSetSpec, GroupSpec, ResourceSpec
-from quorate.model.topology import NetworkSpec
 
 RESTORABLE_PREFIXES: Final = (
     keys.SPEC_CLUSTER,

@@ -20,13 +20,13 @@ from quorate.control.execution.secret_values import (
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import base
 from quorate.model import keys as store_keys
-from quorate.model.alerts import AlertReceiver
 from quorate.model.base import CorruptData, decode, encode, replace
-from quorate.model.fencing import FenceDevice
+from quorate.model.cluster.fencing import FenceDevice
+from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.problems import Problem, error, warning
 from quorate.model.records import KeyValue
 from quorate.model.resources.workload import ResourceSpec
-from quorate.model.secret import Secret
+from quorate.model.security.secret import Secret
 from quorate.ports.secret_keys import PASS_PHRASE_KEY, CannotDecrypt, SecretKeys
 
 

@@ -11,8 +11,8 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.backup.archive import Backup
 from quorate.model.base import CorruptData, Value, decode
-from quorate.model.history import Plain
-from quorate.model.membership import MemberState
+from quorate.model.cluster.membership import MemberState
+from quorate.model.history.changes import Plain
 from quorate.model.records import KeyValue, Position
 from quorate.schema.objects import DesiredState
 

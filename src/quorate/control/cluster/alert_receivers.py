@@ -22,9 +22,9 @@ from quorate.core.membership.versions import level_problems
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
-from quorate.model.alerts import INCIDENT, Alert, AlertMode, AlertReceiver, Delivery
 from quorate.model.base import replace
 from quorate.model.messages.catalogue import is_known
+from quorate.model.monitoring.alerts import INCIDENT, Alert, AlertMode, AlertReceiver, Delivery
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.model.records import guard
 from quorate.ports.alerts import AlertMessage

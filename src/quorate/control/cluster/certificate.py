@@ -18,10 +18,10 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.core_group import cluster_addresses, cluster_dns_names
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.cluster_certificate import BINDING, ClusterCertificate
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.records import guard
-from quorate.model.shared_keys import split_pem_bundle
+from quorate.model.security.cluster_certificate import BINDING, ClusterCertificate
+from quorate.model.security.shared_keys import split_pem_bundle
 from quorate.ports.secret_keys import SecretKeys
 from quorate.schema.cluster import ClusterCertificateView, CustomCertificate
 

@@ -13,7 +13,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.checks import RANGES, CheckSpec, parse_target
+from quorate.model.cluster.checks import RANGES, CheckSpec, parse_target
 from quorate.model.problems import Problem, Refused, error, quoted, warning
 from quorate.model.records import guard
 from quorate.model.resources.health_check import CommandCheck

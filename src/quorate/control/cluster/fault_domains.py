@@ -17,8 +17,8 @@ from quorate.core.view.fault_domains import Domains, created_domains, domain_pat
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.fault_domains import KINDS, FaultDomain, FaultDomainTree
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.fault_domains import KINDS, FaultDomain, FaultDomainTree
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error, warning
 from quorate.model.records import guard
 from quorate.schema.fault_domains import FaultDomainChange, FaultDomainList, FaultDomainView, NewFaultDomain

@@ -20,7 +20,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.fencing import (
+from quorate.model.cluster.fencing import (
     LEAVE_POWER_ON,
     NEED_PACEMAKER,
     RANGES,
@@ -31,7 +31,7 @@ from quorate.model.fencing import (
 )
 from quorate.model.problems import Problem, Refused, error, quoted, warning
 from quorate.model.records import guard
-from quorate.model.secret_rule import is_secret_name
+from quorate.model.security.secret_rule import is_secret_name
 from quorate.ports.fencing import AgentResult
 from quorate.ports.secret_keys import CannotDecrypt
 from quorate.runtime.threads import in_thread

@@ -14,7 +14,7 @@ from quorate.core.network.discovery import heartbeat_settings_of
 from quorate.core.timings.timing_advice import slowest_timings, takeover_bound_s
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.problems import Problem, error, warning
 
 MIN_THRESHOLD: Final = 3

@@ -16,11 +16,11 @@ from quorate.core.network.network_state import network_status
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
+from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.common_properties import INTERFACE, NETWORK, parse_common
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.records import Guard, Write, guard
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.topology import NetworkSpec
 from quorate.schema.changes import NewName, PropertyChange
 
 

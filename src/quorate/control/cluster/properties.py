@@ -16,9 +16,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
+from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.common_properties import CLUSTER, fields_of, parse_common
 from quorate.model.common_properties.cluster import ADDRESS
-from quorate.model.nodes import ClusterSpec
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import guard
 from quorate.schema.changes import NewName, PropertyChange

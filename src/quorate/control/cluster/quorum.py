@@ -18,10 +18,10 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.formatting import pluralize
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.model.quorum.configuration import LIGHT_KINDS, QuorumModel, QuorumSpec, StorageKind
 from quorate.model.records import guard
+from quorate.model.text.formatting import pluralize
 from quorate.schema.quorum import QuorumRequest
 
 MODELS: Final[tuple[QuorumModel, ...]] = get_args(QuorumModel)

@@ -13,11 +13,11 @@ from quorate.core.authority.single_node_lease import SINGLE_NODE_LEASE_S
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_title
 from quorate.model import keys
-from quorate.model.nodes import EvictedNode
+from quorate.model.cluster.nodes import EvictedNode
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.records import guard
-from quorate.model.shared_keys import KEY_STEPS, next_rotation
+from quorate.model.security.shared_keys import KEY_STEPS, next_rotation
 
 
 def find_evicted_node(view: ClusterView, key: str) -> EvictedNode:

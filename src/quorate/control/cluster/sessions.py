@@ -24,8 +24,15 @@ from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.problems import Problem, Refused, error, quoted, warning
 from quorate.model.records import Write, guard
-from quorate.model.sessions import IDLE_TIMEOUT_S, LINK_TTL_S, SESSION_TTL_S, ConsoleSession, Password, SignInLink
-from quorate.model.users import RoleName
+from quorate.model.security.sessions import (
+    IDLE_TIMEOUT_S,
+    LINK_TTL_S,
+    SESSION_TTL_S,
+    ConsoleSession,
+    Password,
+    SignInLink,
+)
+from quorate.model.security.users import RoleName
 from quorate.schema.users import SessionList, SessionView
 
 SESSION_ID_LENGTH: Final = 12

@@ -15,10 +15,10 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.formatting import pluralize
-from quorate.model.nodes import Destruction
+from quorate.model.cluster.nodes import Destruction
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.records import Guard, Write, guard
+from quorate.model.text.formatting import pluralize
 from quorate.schema.cluster import DestroyRequest
 
 

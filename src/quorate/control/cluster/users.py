@@ -27,11 +27,11 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.core_group import cluster_addresses
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.formatting import pluralize
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.records import guard
-from quorate.model.sessions import Password
-from quorate.model.users import MAX_DAYS, RoleName, UserCertificate
+from quorate.model.security.sessions import Password
+from quorate.model.security.users import MAX_DAYS, RoleName, UserCertificate
+from quorate.model.text.formatting import pluralize
 from quorate.schema.users import UserCertificateRequest, UserList, UserView
 
 WARN_DAYS: Final = 30

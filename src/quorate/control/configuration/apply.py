@@ -35,7 +35,7 @@ from quorate.control.nodes import properties as node_properties
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.history import FieldChange, ObjectChange, Plain
+from quorate.model.history.changes import FieldChange, ObjectChange, Plain
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.records import guard
 from quorate.model.resources.names import full_name

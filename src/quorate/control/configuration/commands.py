@@ -18,15 +18,15 @@ from quorate.control.execution.secret_values import add_missing_secret_names
 from quorate.control.execution.specs import cached_spec
 from quorate.control.groups.already_running import RunningOn
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.alerts import AlertReceiver
 from quorate.model.base import LocalValue, replace
-from quorate.model.checks import CheckSpec
+from quorate.model.cluster.checks import CheckSpec
+from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.common_properties import PropertyClass, find_common
-from quorate.model.fencing import FenceDevice
+from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
-from quorate.model.secret import Secret
+from quorate.model.security.secret import Secret
 from quorate.schema.configuration import Configuration, Settings
 
 Spec = GroupSpec | ResourceSpec | GroupSetSpec | FenceDevice | AlertReceiver | CheckSpec

@@ -19,8 +19,8 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.core_group import cluster_address
 from quorate.core.view.reasons import node_name
-from quorate.model.alerts import AlertReceiver
 from quorate.model.base import Value, replace
+from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.common_properties import (
     CLUSTER_PROPERTIES,
     GROUP_PROPERTIES,
@@ -30,7 +30,7 @@ from quorate.model.common_properties import (
     SET,
     values_of,
 )
-from quorate.model.fencing import FenceDevice
+from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.resources.dependency import format_dependency
 from quorate.model.resources.names import full_name
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue

@@ -18,9 +18,9 @@ from quorate.core.membership.quarantine import failures_of, quarantine_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import cause_sentence, format_reason, node_name, proof_sentence
 from quorate.model import keys
-from quorate.model.formatting import pluralize, readable
-from quorate.model.nodes import NodeIntent
+from quorate.model.cluster.nodes import NodeIntent
 from quorate.model.resources.workload import Assignment, ResourceFlags, ResourceSpec, ResourceStatus, shown_state
+from quorate.model.text.formatting import pluralize, readable
 
 
 class EventDetector:

@@ -14,7 +14,7 @@ from quorate.control.execution.specs import cached_spec, spec_class_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value
-from quorate.model.fault_domains import FaultDomainTree
+from quorate.model.cluster.fault_domains import FaultDomainTree
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.resources.workload import ResourceSpec
 

@@ -13,7 +13,7 @@ from quorate.core.network.network_state import NetworkStatus, network_statuses
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_title
 from quorate.model import keys
-from quorate.model.topology import InterfaceState, NetworkSpec, NetworkState
+from quorate.model.cluster.topology import InterfaceState, NetworkSpec, NetworkState
 
 NETWORK_KEYS = (keys.SPEC_NETWORK, keys.SPEC_NODE, keys.MEMBER)
 

@@ -11,9 +11,9 @@ from collections.abc import Iterable, Mapping
 
 from quorate.control.execution.credentials import certificate_credential, node_credential
 from quorate.model.base import LocalValue
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused, error
-from quorate.model.users import UserCertificate
+from quorate.model.security.users import UserCertificate
 
 
 class Role(enum.IntEnum):

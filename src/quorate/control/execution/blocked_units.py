@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from quorate.core.eligibility.unit_control import units_of
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.formatting import join_names
 from quorate.model.problems import Problem, warning
+from quorate.model.text.formatting import join_names
 
 
 def blocked_unit_warnings(view: ClusterView, machines: str) -> list[Problem]:

@@ -13,8 +13,8 @@ from typing import Generic, TypeVar
 from quorate.control.execution.resource_types import NO_TYPES, TypeCatalogue
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, encode, replace
-from quorate.model.enrolment import AuditRecord
-from quorate.model.history import ObjectChange
+from quorate.model.cluster.enrolment import AuditRecord
+from quorate.model.history.changes import ObjectChange
 from quorate.model.problems import Problem
 from quorate.model.records import Absent, Delete, Guard, Put, Write
 from quorate.ports.secret_keys import SecretKeys

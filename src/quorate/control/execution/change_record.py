@@ -17,9 +17,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import created_domains
 from quorate.model import keys
 from quorate.model.base import Value, decode, replace
+from quorate.model.cluster.enrolment import AuditRecord
 from quorate.model.common_properties import CLASSES, find_common
-from quorate.model.enrolment import AuditRecord
-from quorate.model.history import Edit, FieldChange, pack
+from quorate.model.history.changes import Edit, FieldChange, pack
 from quorate.model.records import Absent, Guard, Put, Write, guard
 from quorate.model.resources.properties import with_unit
 

@@ -10,11 +10,11 @@ from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import decode
-from quorate.model.formatting import join_names
 from quorate.model.problems import Problem, error
 from quorate.model.records import Put, Write
 from quorate.model.resources.clones import AT, may_be_cloned
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
+from quorate.model.text.formatting import join_names
 
 _STORED_ONCE = (keys.SPEC_GROUP, keys.SPEC_RESOURCE, keys.INTENT_GROUP)
 

@@ -10,7 +10,7 @@ from quorate.core.explain.health_check import stale_check_warnings
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import MutableState, decode, replace
-from quorate.model.enrolment import AuditRecord
+from quorate.model.cluster.enrolment import AuditRecord
 from quorate.model.records import Guard, Put, Write
 from quorate.model.resources.workload import ResourceSpec
 

@@ -15,13 +15,13 @@ from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.core.authority.messages import Report
 from quorate.core.authority.timings import Timings
 from quorate.core.network.paths import PathState
-from quorate.model.enrolment import Credentials
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.enrolment import Credentials
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem
 from quorate.model.quorum.configuration import StorageKind
 from quorate.model.quorum.member_log import MemberLog
 from quorate.model.resources.node_check import PreflightRequest, PreflightResult
-from quorate.model.shared_keys import KeyStatus, NodeKeys
+from quorate.model.security.shared_keys import KeyStatus, NodeKeys
 from quorate.ports.alerts import AlertSender
 from quorate.ports.fencing import FenceAgents
 from quorate.ports.secret_keys import SecretKeys

@@ -11,8 +11,8 @@ import hashlib
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.records import Guard, guard
-from quorate.model.sessions import Password
-from quorate.model.users import UserCertificate
+from quorate.model.security.sessions import Password
+from quorate.model.security.users import UserCertificate
 
 
 def password_credential(password: Password) -> str:

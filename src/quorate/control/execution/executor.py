@@ -20,7 +20,7 @@ from quorate.control.execution.resource_types import with_types_loaded
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, replace
-from quorate.model.change_id import RANDOM_BYTES, create_change_id
+from quorate.model.history.change_id import RANDOM_BYTES, create_change_id
 from quorate.model.problems import Refused, error
 from quorate.model.records import Absent, CommitResult, Guard, Put, StoreSnapshot, Unchanged, guard
 from quorate.ports.store import OutcomeUnknown, StoreAlarm, StoreRefused, StoreUnavailable

@@ -9,7 +9,7 @@ from quorate.core.failover.initial_data import CREATING, creates_initial_data
 from quorate.core.fencing.required_proof import missing_proof
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, error
 from quorate.model.resources.clones import instance_id, stored_id
 from quorate.model.resources.workload import (

@@ -14,8 +14,8 @@ from quorate.control.execution.context import Context
 from quorate.control.execution.executor import CommittedChange, read_store, wait_for_cache
 from quorate.model import keys
 from quorate.model.base import decode
-from quorate.model.change_id import change_id_time_s
-from quorate.model.enrolment import AuditRecord
+from quorate.model.cluster.enrolment import AuditRecord
+from quorate.model.history.change_id import change_id_time_s
 from quorate.model.problems import Refused, error, quoted
 
 MAX_ID_AGE_S: Final = 300.0

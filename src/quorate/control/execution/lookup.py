@@ -15,13 +15,13 @@ from quorate.core.network.network_state import NetworkInterface, network_statuse
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
-from quorate.model.incident import Incident, incident_sort_key
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.cluster.topology import NetworkSpec
+from quorate.model.monitoring.incident import Incident, incident_sort_key
 from quorate.model.problems import MAX_PROBLEMS, Problem, Refused, error, quoted
 from quorate.model.records import Guard, guard
 from quorate.model.resources.clones import AT, instance_id, stored_id
 from quorate.model.resources.workload import GroupSpec, ResourceSpec
-from quorate.model.topology import NetworkSpec
 
 T = TypeVar("T")
 

@@ -12,11 +12,11 @@ from typing import Final
 from quorate.control.execution.change import delete
 from quorate.control.execution.resource_types import TypeCatalogue
 from quorate.model import keys
-from quorate.model.formatting import readable
 from quorate.model.problems import MAX_NAME_LENGTH, Problem, error, quoted, similar_name
 from quorate.model.records import Guard, Put, Write, guard
 from quorate.model.resources.agents import agent_refusal
 from quorate.model.resources.units import unit_of
+from quorate.model.text.formatting import readable
 
 MAX_NAME_CHARS: Final = 63
 """The maximum length of a name. DNS labels have the same limit."""

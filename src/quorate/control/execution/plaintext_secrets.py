@@ -14,7 +14,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import Value, decode, replace
 from quorate.model.problems import MAX_PROBLEMS, Problem, warning
 from quorate.model.records import Put
-from quorate.model.secret_rule import secrets_in_text
+from quorate.model.security.secret_rule import secrets_in_text
 
 A = TypeVar("A", bound=Value)
 

@@ -9,14 +9,14 @@ from typing import Final, TypeVar
 from quorate.control.execution.change import ChangeContext, ChangeResult, Transaction, no_change, put
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.alerts import AlertReceiver
 from quorate.model.base import replace
-from quorate.model.fencing import FenceDevice
+from quorate.model.cluster.fencing import FenceDevice
+from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.problems import Refused, error, warning
 from quorate.model.records import guard
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import ResourceSpec
-from quorate.model.secret import Secret, alert_binding, fence_binding, resource_binding
+from quorate.model.security.secret import Secret, alert_binding, fence_binding, resource_binding
 from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
 
 SecretHolder = AlertReceiver | FenceDevice | ResourceSpec

@@ -15,18 +15,18 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
-from quorate.model.alerts import AlertReceiver
 from quorate.model.base import Value, decode, encode
-from quorate.model.checks import CheckSpec
-from quorate.model.fault_domains import FaultDomainTree
-from quorate.model.fencing import FenceDevice
-from quorate.model.history import ChangeAction, FieldChange, ObjectChange, Plain
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.checks import CheckSpec
+from quorate.model.cluster.fault_domains import FaultDomainTree
+from quorate.model.cluster.fencing import FenceDevice
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.topology import NetworkSpec
+from quorate.model.history.changes import ChangeAction, FieldChange, ObjectChange, Plain
+from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.resources.dependency import format_dependency
 from quorate.model.resources.registered_type import RegisteredType, version_of
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
-from quorate.model.topology import NetworkSpec
 
 _CLASSES: Final[tuple[tuple[str, str, type[Value]], ...]] = (
     (keys.SPEC_CLUSTER, "cluster", ClusterSpec),

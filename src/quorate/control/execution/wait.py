@@ -31,7 +31,7 @@ from quorate.core.quorum.votes import MAX_VOTERS, NodeVote, VoteState, may_vote
 from quorate.core.view.clones import groups_that_need, instance_health, is_clone_instance, working_nodes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import MEMBER_MODELS
 from quorate.model.resources.clones import instance_node, stored_id
 from quorate.model.resources.workload import (

@@ -13,7 +13,7 @@ from quorate.core.authority.messages import Report
 from quorate.model.base import LocalValue
 from quorate.model.records import StoreSnapshot
 from quorate.model.resources.properties import PropertyValue
-from quorate.model.secret import Secret
+from quorate.model.security.secret import Secret
 from quorate.ports.secret_keys import SecretKeys
 from quorate.ports.worker import Worker, WorkerName, by_reference
 

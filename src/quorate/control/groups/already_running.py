@@ -11,9 +11,9 @@ from quorate.core.placement.choose import choose_node
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue
-from quorate.model.formatting import join_names
 from quorate.model.problems import Problem, error
 from quorate.model.resources.workload import GroupSpec
+from quorate.model.text.formatting import join_names
 
 
 class RunningOn(LocalValue):

@@ -12,11 +12,11 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.formatting import join_names
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.resources.clones import instance_id
 from quorate.model.resources.workload import GroupIntent, GroupSpec, ResourceSpec, wants_online
+from quorate.model.text.formatting import join_names
 
 
 def start_instance(

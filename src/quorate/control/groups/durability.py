@@ -12,10 +12,10 @@ from quorate.core.placement.replicas import durability_policy_of, is_primary_run
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
-from quorate.model.formatting import pluralize
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.resource_type import Manifest
 from quorate.model.resources.workload import ResourceSpec
+from quorate.model.text.formatting import pluralize
 
 NODE_LIST_PROPERTIES: Final = ("asynchronous_nodes", "never_primary_nodes")
 _COMMIT_DEFAULTS: Final = {"synchronous_standbys": 1, "required_standbys": 0, "asynchronous_nodes": ()}

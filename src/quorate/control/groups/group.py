@@ -42,13 +42,13 @@ from quorate.core.view.reasons import format_reason, node_name
 from quorate.model import keys
 from quorate.model.base import replace
 from quorate.model.common_properties import GROUP, fields_of, parse_common
-from quorate.model.formatting import readable
 from quorate.model.problems import Problem, Refused, error, has_errors, quoted, warning
 from quorate.model.records import Guard, Put, guard
 from quorate.model.resources.clones import instance_id, stored_id
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import AcceptedLoss
 from quorate.model.resources.workload import GroupSpec, Move, Reason, wants_online
+from quorate.model.text.formatting import readable
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.groups import NewGroup
 

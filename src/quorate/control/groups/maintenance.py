@@ -18,10 +18,10 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.maintenance import Maintenance
-from quorate.model.nodes import ClusterIntent
+from quorate.model.cluster.nodes import ClusterIntent
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.records import guard
+from quorate.model.resources.maintenance import Maintenance
 from quorate.model.resources.workload import GroupSpec
 from quorate.schema.groups import MaintenanceRequest
 

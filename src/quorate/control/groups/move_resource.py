@@ -17,11 +17,11 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.formatting import readable
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.records import Guard, Write, guard
 from quorate.model.resources.dependency import providers
 from quorate.model.resources.workload import STOPPED_STATES, GroupSpec, ResourceSpec, should_be_online, shown_state
+from quorate.model.text.formatting import readable
 from quorate.schema.resources import MoveResourceRequest
 
 

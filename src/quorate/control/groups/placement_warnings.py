@@ -10,7 +10,7 @@ from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason
 from quorate.model.base import replace
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.problems import Problem, error, quoted, similar_name, warning
 from quorate.model.resources.workload import GroupSpec, wants_online
 

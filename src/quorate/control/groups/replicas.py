@@ -18,10 +18,10 @@ from quorate.core.placement.replicas import healthy_replicas, is_primary_running
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
-from quorate.model.formatting import readable
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.resources.replication import ReplicaRequest
 from quorate.model.resources.workload import GroupSpec
+from quorate.model.text.formatting import readable
 from quorate.schema.groups import ReplicaChoice
 
 

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
-from quorate.model.formatting import join_names
 from quorate.model.problems import Problem, error, quoted, warning
 from quorate.model.resources.node_values import values_on
 from quorate.model.resources.replicated_disks import REPLICATED_DISK, device_of, port_of
 from quorate.model.resources.workload import ResourceSpec
+from quorate.model.text.formatting import join_names
 
 
 def disks_by_device(view: ClusterView) -> dict[str, ResourceSpec]:

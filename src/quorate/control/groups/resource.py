@@ -19,12 +19,12 @@ from quorate.control.groups.writes import change_group_intent, change_resource_s
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.formatting import readable
 from quorate.model.problems import Problem, Refused, error, has_errors
 from quorate.model.records import Guard, Write
 from quorate.model.resources.clones import stored_id
 from quorate.model.resources.dependency import providers
 from quorate.model.resources.workload import STOPPED_STATES, FailRequest, ResourceSpec, should_be_online, shown_state
+from quorate.model.text.formatting import readable
 from quorate.schema.changes import NewName
 
 

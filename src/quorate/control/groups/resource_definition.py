@@ -65,8 +65,8 @@ from quorate.model.resources.resource_type import (
 from quorate.model.resources.subnets import reserved_as
 from quorate.model.resources.units import unit_of
 from quorate.model.resources.workload import STOPPED_STATES, ResourceSpec
-from quorate.model.secret_mask import SecretMask
-from quorate.model.secret_rule import secret_parts
+from quorate.model.security.secret_mask import SecretMask
+from quorate.model.security.secret_rule import secret_parts
 from quorate.schema.resources import NewResource, ResourceChange
 
 _COMMON_NAMES: Final = tuple(d.name for d in RESOURCE_PROPERTIES)

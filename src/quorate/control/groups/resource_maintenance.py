@@ -17,10 +17,10 @@ from quorate.control.groups.writes import change_group_intent
 from quorate.core.group_run.resource_maintenance import resources_in_maintenance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
-from quorate.model.formatting import readable
-from quorate.model.maintenance import Maintenance, ResourceMaintenance
 from quorate.model.problems import Problem, Refused, error
+from quorate.model.resources.maintenance import Maintenance, ResourceMaintenance
 from quorate.model.resources.workload import GroupIntent, ResourceSpec, ResourceState, shown_state
+from quorate.model.text.formatting import readable
 from quorate.schema.groups import MaintenanceRequest
 
 

@@ -7,7 +7,6 @@ from collections.abc import Mapping
 from quorate.control.groups.resource_definition import merged_properties
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
-from quorate.model.formatting import join_names
 from quorate.model.problems import Problem, error, has_errors, warning
 from quorate.model.resources.node_check import VALUES_WORK, PreflightResult
 from quorate.model.resources.properties import PropertyValue
@@ -18,6 +17,7 @@ from quorate.model.resources.resource_type import (
     parse_private_properties,
 )
 from quorate.model.resources.workload import ResourceSpec
+from quorate.model.text.formatting import join_names
 
 
 def preflight_values(

@@ -16,7 +16,7 @@ from quorate.core.placement.state import PlacementState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.nodes import NodeIntent, NodeSpec
+from quorate.model.cluster.nodes import NodeIntent, NodeSpec
 from quorate.model.problems import Problem
 from quorate.model.records import Guard, Write, guard
 from quorate.model.resources.clones import instance_node, stored_id

@@ -9,7 +9,7 @@ from quorate.control.execution.lookup import find_incident, require
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.incident import IncidentNote
+from quorate.model.monitoring.incident import IncidentNote
 from quorate.model.problems import Refused, error
 from quorate.model.records import guard
 from quorate.schema.incidents import NewNote

@@ -23,8 +23,8 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import CorruptData, LocalValue, decode
-from quorate.model.enrolment import AuditRecord
-from quorate.model.history import (
+from quorate.model.cluster.enrolment import AuditRecord
+from quorate.model.history.changes import (
     Difference,
     Edit,
     HistoryFloor,

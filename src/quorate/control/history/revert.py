@@ -28,9 +28,9 @@ from quorate.control.history.past_changes import ChangeHistory, RecordedChange, 
 from quorate.control.history.revert_steps import TargetState, revert_steps
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.formatting import readable
-from quorate.model.history import Edit, Plain
+from quorate.model.history.changes import Edit, Plain
 from quorate.model.problems import Problem, Refused, Severity, error, warning
+from quorate.model.text.formatting import readable
 
 
 async def revert_change(

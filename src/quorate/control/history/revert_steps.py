@@ -29,10 +29,13 @@ from quorate.core.network.network_state import network_statuses
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
-from quorate.model.alerts import AlertReceiver
 from quorate.model.backup.checkpoint import Checkpoint
 from quorate.model.base import LocalValue, Value, replace
-from quorate.model.checks import CheckSpec
+from quorate.model.cluster.checks import CheckSpec
+from quorate.model.cluster.fault_domains import FaultDomainTree
+from quorate.model.cluster.fencing import FenceDevice
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.common_properties import (
     CLUSTER_PROPERTIES,
     GROUP_PROPERTIES,
@@ -42,17 +45,14 @@ from quorate.model.common_properties import (
     SET,
     values_of,
 )
-from quorate.model.fault_domains import FaultDomainTree
-from quorate.model.fencing import FenceDevice
-from quorate.model.history import Plain
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.history.changes import Plain
+from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.resources.dependency import Expression, format_dependency, providers
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue
 from quorate.model.resources.registered_type import RegisteredType
 from quorate.model.resources.workload import GroupSetSpec, GroupSpec, ResourceSpec
-from quorate.model.topology import NetworkSpec
 from quorate.schema.alerts import AlertReceiverChange, NewAlertReceiver
 from quorate.schema.changes import NewName, PropertyChange
 from quorate.schema.checks import CheckChange, NewCheck

@@ -19,8 +19,8 @@ from quorate.core.network.blocked_heartbeats import possibly_down
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import Attestation, MemberRecord
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.membership import Attestation, MemberRecord
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.model.records import guard
 from quorate.schema.nodes import ConfirmOffRequest

@@ -20,7 +20,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.drills import ACTIVE, Drill
+from quorate.model.cluster.drills import ACTIVE, Drill
 from quorate.model.problems import Problem, Refused, Severity, error, quoted
 from quorate.model.records import Put, Write, guard
 from quorate.schema.drills import DrilledGroupView, DrillList, DrillView, NewDrill

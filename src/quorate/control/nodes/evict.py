@@ -19,7 +19,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.nodes import Eviction, NodeSpec
+from quorate.model.cluster.nodes import Eviction, NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import guard
 from quorate.schema.nodes import EvictRequest

@@ -11,8 +11,8 @@ from quorate.control.execution.lookup import find_node, require
 from quorate.control.execution.secret_values import decrypt_secrets
 from quorate.core.fencing.targets import agent_parameters, fence_action, fence_levels
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.fencing import FenceAction, FenceDevice
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.fencing import FenceAction, FenceDevice
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error
 from quorate.ports.secret_keys import CannotDecrypt
 from quorate.runtime.threads import in_thread

@@ -23,11 +23,11 @@ from quorate.core.membership.versions import incompatibility
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, decode, encode, replace
-from quorate.model.enrolment import EnrolmentRequest, TokenRecord
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.enrolment import EnrolmentRequest, TokenRecord
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.versions import Software
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.records import Guard, KeyValue, Put, Unchanged, guard
-from quorate.model.versions import Software
 from quorate.wire.join_token import SECRET_BYTES, secret_hash
 
 MAX_NODES: Final = 64

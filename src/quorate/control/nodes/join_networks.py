@@ -16,10 +16,10 @@ from quorate.control.execution.names import name_problems
 from quorate.core.network.discovery import Interface, network_id, networks_without_heartbeats
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
-from quorate.model.enrolment import EnrolmentRequest
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.enrolment import EnrolmentRequest
+from quorate.model.cluster.nodes import ClusterSpec
+from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.problems import Problem, error, quoted
-from quorate.model.topology import NetworkSpec
 
 
 def with_detected_networks(cluster: ClusterSpec, request: EnrolmentRequest) -> EnrolmentRequest:

@@ -19,7 +19,7 @@ from quorate.control.execution.read_context import api_addresses, format_rfc3339
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, replace
-from quorate.model.enrolment import TokenRecord
+from quorate.model.cluster.enrolment import TokenRecord
 from quorate.model.problems import Refused, error, quoted
 from quorate.model.records import KeyValue, Unchanged, guard
 from quorate.schema.tokens import NewToken, TokenList, TokenRequest, TokenState, TokenView

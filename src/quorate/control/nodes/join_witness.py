@@ -15,13 +15,13 @@ from quorate.core.membership.etcd_versions import etcd_versions, version_change_
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.cluster.versions import RELEASE, VERSION
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.model.quorum.configuration import MEMBER_MODELS, QUORUM_VOTER
 from quorate.model.quorum.witness_host import EnrolledWitness, WitnessedNode, WitnessRequest
 from quorate.model.records import KeyValue, Unchanged, guard
-from quorate.model.shared_keys import KeyStatus
-from quorate.model.versions import RELEASE, VERSION
+from quorate.model.security.shared_keys import KeyStatus
 
 
 class WitnessedCluster(Value, frozen=True, kw_only=True):

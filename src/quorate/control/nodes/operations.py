@@ -18,9 +18,9 @@ from quorate.control.nodes.pause_drain_stop import resume_node
 from quorate.core.membership.upgrade_order import pending_upgrade
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
-from quorate.model.change_id import change_id_time_s
-from quorate.model.formatting import pluralize
+from quorate.model.history.change_id import change_id_time_s
 from quorate.model.problems import Refused, error, quoted
+from quorate.model.text.formatting import pluralize
 from quorate.schema.changes import Operation, OperationList, OperationVerb
 from quorate.schema.nodes import ResumeRequest
 

@@ -19,9 +19,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import domain_path, fault_domains
 from quorate.model import keys
 from quorate.model.base import replace
+from quorate.model.cluster.fault_domains import KINDS
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.common_properties import NODE, fields_of, parse_common
-from quorate.model.fault_domains import KINDS
-from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, has_errors, warning
 from quorate.model.records import guard
 from quorate.schema.changes import PropertyChange

@@ -21,7 +21,7 @@ from quorate.core.quorum.votes import majority_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.quorum.store_member import MemberStatus
 from quorate.model.records import guard

@@ -15,7 +15,7 @@ from quorate.core.membership.versions import software_of
 from quorate.core.timings.member_timings import has_majority_without
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
-from quorate.model.nodes import UpgradeRequest
+from quorate.model.cluster.nodes import UpgradeRequest
 from quorate.model.problems import Problem, Refused, error, warning
 
 

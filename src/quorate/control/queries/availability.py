@@ -13,8 +13,8 @@ from quorate.control.execution.read_context import as_of
 from quorate.control.local_time import month_at, month_span_s, zone_of
 from quorate.core.incidents.availability import with_interruption
 from quorate.model import keys
-from quorate.model.availability import NOT_COUNTED, GroupAvailability
 from quorate.model.base import decode
+from quorate.model.monitoring.availability import NOT_COUNTED, GroupAvailability
 from quorate.model.problems import Refused, error, quoted
 from quorate.schema.availability import AvailabilityList, GroupAvailabilityView, InterruptionsView
 

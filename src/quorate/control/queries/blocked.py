@@ -16,9 +16,9 @@ from quorate.core.group_run.unmanaged import server_problems, servers_report
 from quorate.core.membership.expulsion_limit import expulsion_budget
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name, node_title, proof_sentence
-from quorate.model.formatting import join_names, pluralize
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.units import unit_of
+from quorate.model.text.formatting import join_names, pluralize
 
 
 def expulsion_limit_problems(context: ReadContext) -> list[Problem]:

@@ -19,13 +19,13 @@ from quorate.control.execution.read_context import as_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue
-from quorate.model.formatting import join_names
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.messages.message import with_kind
-from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused
 from quorate.model.resources.node_check import PATH_SAFE, NodeCheck, PreflightRequest, PreflightResult
 from quorate.model.resources.properties import PropertyForm
 from quorate.model.resources.resource_type import Manifest, ResourceClass, complete_properties, parse_private_properties
+from quorate.model.text.formatting import join_names
 from quorate.schema.can_run import CanRunRequest, CanRunResponse, CheckView
 
 MAX_NAMED_NODES: Final = 5

@@ -23,7 +23,7 @@ from quorate.core.quorum.outlook import quorum_summary
 from quorate.core.view.clones import working_nodes
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
-from quorate.model.availability import NOT_COUNTED
+from quorate.model.monitoring.availability import NOT_COUNTED
 from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.resources.clones import stored_id
 

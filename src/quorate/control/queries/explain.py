@@ -32,8 +32,8 @@ from quorate.core.explain.resource import explain_resource
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import node_name
-from quorate.model.formatting import join_names, pluralize, state_phrase
 from quorate.model.resources.workload import GroupState
+from quorate.model.text.formatting import join_names, pluralize, state_phrase
 from quorate.schema.explanations import (
     CandidateView,
     ElsewhereView,

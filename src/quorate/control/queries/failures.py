@@ -23,7 +23,6 @@ from quorate.core.incidents.interruptions import is_out_of_service
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
-from quorate.model.formatting import readable, times
 from quorate.model.problems import Problem, error, warning
 from quorate.model.resources.workload import (
     FAILED_STATES,
@@ -32,6 +31,7 @@ from quorate.model.resources.workload import (
     ResourceStatus,
     should_be_online,
 )
+from quorate.model.text.formatting import readable, times
 from quorate.schema.objects import FailureCounts, GroupView
 
 Flag = Literal[

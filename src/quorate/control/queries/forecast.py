@@ -19,7 +19,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.fault_domains import fault_domains, nodes_inside
 from quorate.core.view.reasons import cause_sentence, format_reason, node_name
 from quorate.model.base import replace
-from quorate.model.fault_domains import KINDS
+from quorate.model.cluster.fault_domains import KINDS
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER
 from quorate.model.resources.clones import stored_id

@@ -9,7 +9,7 @@ from quorate.core.authority.heartbeat_intervals import LOCALITIES
 from quorate.core.network.discovery import heartbeat_settings_of
 from quorate.core.timings.timing_advice import pairs_by_distance
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.nodes import ClusterSpec
 from quorate.schema.objects import HeartbeatIntervalsView
 
 

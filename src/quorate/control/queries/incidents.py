@@ -10,7 +10,7 @@ from quorate.control.execution.pagination import PageRequest
 from quorate.control.execution.read_context import ReadContext, as_of, format_rfc3339
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
-from quorate.model.incident import Incident, incident_sort_key
+from quorate.model.monitoring.incident import Incident, incident_sort_key
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.schema.incidents import IncidentGroupView, IncidentLine, IncidentList, IncidentView
 

@@ -15,7 +15,7 @@ from quorate.control.execution.read_context import as_of
 from quorate.core.network.network_state import NetworkInterface, NetworkStatus, network_status, network_statuses
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
-from quorate.model.topology import INTERFACE_STATES, NETWORK_STATES, ROLES, NetworkSpec
+from quorate.model.cluster.topology import INTERFACE_STATES, NETWORK_STATES, ROLES, NetworkSpec
 from quorate.schema.objects import InterfaceList, InterfaceView, NetworkList, NetworkView
 
 

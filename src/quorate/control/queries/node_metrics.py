@@ -12,7 +12,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Histo
 
 from quorate.control.execution.context import Context
 from quorate.core.view.reasons import node_name
-from quorate.model.versions import OWN_SOFTWARE
+from quorate.model.cluster.versions import OWN_SOFTWARE
 from quorate.telemetry import BUCKETS_S, DurationHistogram
 
 

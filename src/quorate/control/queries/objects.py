@@ -41,8 +41,8 @@ from quorate.core.network.blocked_heartbeats import possibly_down
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import cause_sentence, format_reason, node_name
 from quorate.model.base import replace
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.common_properties import GROUP_PROPERTIES, NODE_PROPERTIES, RESOURCE_PROPERTIES, values_of
-from quorate.model.membership import MemberRecord
 from quorate.model.problems import Problem, Refused
 from quorate.model.resources.dependency import format_dependency
 from quorate.model.resources.node_values import property_of

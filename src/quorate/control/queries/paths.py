@@ -18,7 +18,7 @@ from quorate.core.network.paths import PathState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.schema.networks import NodePaths, PathMatrix, PathView, ReceivedHeartbeat
 
 

@@ -28,12 +28,12 @@ from quorate.core.view.core_group import cluster_address
 from quorate.core.view.fault_domains import path_of
 from quorate.core.view.reasons import node_name
 from quorate.model.base import Value
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.topology import NetworkSpec
 from quorate.model.common_properties import CLASSES
-from quorate.model.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.workload import GroupSpec
-from quorate.model.topology import NetworkSpec
 from quorate.schema.properties import ObjectProperties, PropertyList
 
 _DRAINS: Final[dict[Outcome, str]] = {"pending": "draining", "done": "completed", "failed": "failed"}

@@ -26,9 +26,9 @@ from quorate.core.quorum.outlook import (
 from quorate.core.quorum.votes import LIGHT_VOTERS
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
-from quorate.model.formatting import join_names
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER, ForcedQuorum
+from quorate.model.text.formatting import join_names
 from quorate.schema.quorum import LossResponse, QuorumView, VoterView
 
 QUORUM_TYPES: Final = {"node_majority": 1, "node_and_disk_majority": 3, "disk_only": 3, "light_witness": 2}

@@ -10,7 +10,7 @@ from quorate.core.authority.messages import Report
 from quorate.core.quorum.outlook import QUORUM_RESOURCE
 from quorate.core.quorum.recovery import ForceQuorumPlan
 from quorate.core.quorum.votes import has_majority
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.configuration import QUORUM_VOTER
 

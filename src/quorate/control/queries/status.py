@@ -85,9 +85,9 @@ from quorate.core.view.core_group import cluster_address
 from quorate.core.view.reasons import node_name
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.common_properties import CLUSTER_PROPERTIES, values_of
-from quorate.model.formatting import join_names, pluralize
 from quorate.model.problems import Problem, Severity, error, warning
 from quorate.model.resources.database_jobs import with_group
+from quorate.model.text.formatting import join_names, pluralize
 from quorate.schema.objects import ClusterStatus, GroupView, NetworkView, StoreView
 
 

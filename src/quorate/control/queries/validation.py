@@ -10,7 +10,7 @@ from quorate.control.nodes.join import joining_problems
 from quorate.control.queries.status import cluster_status
 from quorate.core.validation.measurements import Measurements
 from quorate.core.validation.report import build_report
-from quorate.model.enrolment import EnrolmentRequest
+from quorate.model.cluster.enrolment import EnrolmentRequest
 from quorate.model.problems import Problem, Refused, error
 from quorate.schema.networks import PathView
 from quorate.schema.validation import MachineFacts, MeasuredPath, ValidationReport

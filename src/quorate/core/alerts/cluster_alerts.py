@@ -12,9 +12,9 @@ from typing import Final, Literal
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import MAX_CLOCK_SKEW_S
 from quorate.core.view.reasons import node_name
-from quorate.model.alerts import INCIDENT, Alert, AlertReceiver, AlertSeverity, Delivery
 from quorate.model.base import MutableState, replace
-from quorate.model.incident import Incident
+from quorate.model.monitoring.alerts import INCIDENT, Alert, AlertReceiver, AlertSeverity, Delivery
+from quorate.model.monitoring.incident import Incident
 from quorate.model.problems import Problem, Severity
 
 HOLD_S: Final[dict[AlertSeverity, float]] = {"error": 5.0, "warning": 60.0}

@@ -9,11 +9,11 @@ from typing import Final
 from quorate.core.alerts.cluster_alerts import MAX_TRIES, RESOLVE_AFTER_S, Phase, is_due, passes_filters
 from quorate.core.authority.messages import Heard, Report
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.alerts import CANNOT_REPORT, Alert, AlertReceiver, Delivery
 from quorate.model.base import Value, replace
-from quorate.model.formatting import join_names
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.monitoring.alerts import CANNOT_REPORT, Alert, AlertReceiver, Delivery
 from quorate.model.problems import Problem, warning
+from quorate.model.text.formatting import join_names
 
 HOLD_S: Final = 30.0
 """How long the problem must last. An election or a short network outage is over by then."""

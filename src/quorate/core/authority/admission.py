@@ -16,7 +16,7 @@ from quorate.core.authority.messages import Peer, Unsettled
 from quorate.core.authority.step_context import Outcome, Responded, StepContext, put_member
 from quorate.model import keys
 from quorate.model.base import MutableState
-from quorate.model.membership import JoinRequest, MemberRecord
+from quorate.model.cluster.membership import JoinRequest, MemberRecord
 from quorate.model.records import Absent, CommitResult, Delete, Guard, Unchanged
 
 

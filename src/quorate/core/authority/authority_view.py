@@ -13,9 +13,9 @@ from typing import Generic, TypeVar
 
 from quorate.model import keys
 from quorate.model.base import CorruptData, LocalValue, decode
-from quorate.model.membership import CoordinatorRecord, JoinRequest, MemberRecord, Proof
+from quorate.model.cluster.membership import CoordinatorRecord, JoinRequest, MemberRecord, Proof
+from quorate.model.cluster.topology import PathsStatus
 from quorate.model.records import Guard, KeyValue, Position, Unchanged, WatchEvent
-from quorate.model.topology import PathsStatus
 
 T = TypeVar("T")
 

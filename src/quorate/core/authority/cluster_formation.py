@@ -27,7 +27,7 @@ from quorate.core.authority.step_context import (
 )
 from quorate.model import keys
 from quorate.model.base import replace
-from quorate.model.membership import MemberRecord, Proof, SuspicionRecord
+from quorate.model.cluster.membership import MemberRecord, Proof, SuspicionRecord
 from quorate.model.records import Absent, CommitResult, Delete, Guard, Unchanged, Write
 
 

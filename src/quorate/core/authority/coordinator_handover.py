@@ -12,7 +12,7 @@ from quorate.core.authority.connectivity import Expel, Remedy, Resign, choose_re
 from quorate.core.authority.messages import Peer
 from quorate.core.authority.step_context import StepContext, put_coordinator
 from quorate.model import keys
-from quorate.model.membership import CoordinatorRecord, MemberRecord
+from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.records import Unchanged
 
 PARTITION_AFTER_SUSPICIONS = 2

@@ -26,7 +26,7 @@ from quorate.core.authority.step_context import (
 )
 from quorate.model import keys
 from quorate.model.base import MutableState, replace
-from quorate.model.membership import MemberRecord, Proof, SuspicionRecord
+from quorate.model.cluster.membership import MemberRecord, Proof, SuspicionRecord
 from quorate.model.records import CommitResult, Guard, Put, Unchanged
 
 BACKOFF_AFTER_CLEARING_WAITS = 1.0

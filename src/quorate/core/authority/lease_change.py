@@ -22,7 +22,7 @@ from quorate.core.authority.step_context import (
 from quorate.core.authority.timings import LeaseTimes
 from quorate.model import keys
 from quorate.model.base import decode
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.records import CommitResult, Put, Unchanged
 
 

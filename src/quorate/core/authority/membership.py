@@ -37,9 +37,9 @@ from quorate.core.authority.suspicion_delay import SuspicionDelay
 from quorate.core.authority.timings import Timings
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode
-from quorate.model.membership import JoinRequest, MemberRecord, Proof
+from quorate.model.cluster.membership import JoinRequest, MemberRecord, Proof
+from quorate.model.cluster.versions import OWN_SOFTWARE
 from quorate.model.records import Absent, Put, Unchanged
-from quorate.model.versions import OWN_SOFTWARE
 
 HOST_WAIT_S = 5.0
 """How long a node waits for its resource host before it asks to be admitted without one."""

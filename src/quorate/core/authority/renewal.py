@@ -13,7 +13,7 @@ from quorate.core.authority.messages import Renewal
 from quorate.core.authority.step_context import ReadRequest, Request, Responded, StepContext, put_member
 from quorate.model import keys
 from quorate.model.base import decode, replace
-from quorate.model.membership import CoordinatorRecord, MemberRecord
+from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.records import CommitResult, Delete, Put, StoreSnapshot, Unchanged
 
 

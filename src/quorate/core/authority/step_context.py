@@ -15,7 +15,7 @@ from quorate.core.authority.purposes import MembershipPurpose, Purpose
 from quorate.core.authority.timings import LeaseTimes, Timings
 from quorate.model import keys
 from quorate.model.base import LocalValue, MutableState, encode, replace
-from quorate.model.membership import Attestation, CoordinatorRecord, JoinRequest, MemberRecord
+from quorate.model.cluster.membership import Attestation, CoordinatorRecord, JoinRequest, MemberRecord
 from quorate.model.records import CommitResult, Guard, Put, StoreSnapshot, Unchanged, Write
 
 Timed = TypeVar("Timed", MemberRecord, JoinRequest)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from quorate.core.eligibility.checks import check_report
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
-from quorate.model.checks import CheckReport, CheckSpec, CheckState
+from quorate.model.cluster.checks import CheckReport, CheckSpec, CheckState
 
 
 class CheckEvaluator:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from quorate.core.authority.authority_view import Versioned
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.checks import CheckReport
+from quorate.model.cluster.checks import CheckReport
 from quorate.model.resources.workload import GroupSpec, Reason
 
 

@@ -13,7 +13,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import MAX_CLOCK_SKEW_S
 from quorate.core.view.reasons import cause_sentence, format_past_reason, node_name
 from quorate.model.base import LocalValue
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.workload import Assignment, Reason
 
 _LOSSES: Final = {"released": "was stopped", "evicted": "was evicted", "replaced": "restarted"}

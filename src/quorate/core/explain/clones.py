@@ -11,9 +11,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import format_reason, node_name
 from quorate.model.base import LocalValue
-from quorate.model.formatting import pluralize
 from quorate.model.resources.clones import instance_id
 from quorate.model.resources.workload import GroupSpec, Reason, ResourceStatus, should_be_online, wants_online
+from quorate.model.text.formatting import pluralize
 
 
 class NodeInstance(LocalValue):

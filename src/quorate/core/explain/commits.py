@@ -14,8 +14,8 @@ from quorate.core.placement.replicas import (
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name, node_title
 from quorate.model.base import LocalValue
-from quorate.model.formatting import join_names, pluralize
 from quorate.model.resources.workload import ResourceSpec
+from quorate.model.text.formatting import join_names, pluralize
 
 
 class BlockedCommits(LocalValue, kw_only=True):

@@ -43,7 +43,6 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import format_past_reason, format_reason, node_name, proof_sentence, resource_state_text
 from quorate.model.base import LocalValue
-from quorate.model.formatting import pluralize, time_span, times
 from quorate.model.messages.message import with_kind
 from quorate.model.resources.clones import stored_id
 from quorate.model.resources.workload import (
@@ -56,6 +55,7 @@ from quorate.model.resources.workload import (
     should_be_online,
     wants_online,
 )
+from quorate.model.text.formatting import pluralize, time_span, times
 
 MAX_INSTANCES_EXPLAINED = 3
 """The maximum number of broken instances for which the explanation of a cloned group gives remedies."""

@@ -21,9 +21,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import format_reason, node_name, proof_sentence
 from quorate.model.base import LocalValue, replace
-from quorate.model.formatting import join_names, times
 from quorate.model.resources.clones import instance_id
 from quorate.model.resources.workload import Assignment, GroupSpec
+from quorate.model.text.formatting import join_names, times
 
 
 class HostedGroup(LocalValue):

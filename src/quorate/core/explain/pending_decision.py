@@ -16,9 +16,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import format_reason, node_name
 from quorate.model.base import LocalValue
-from quorate.model.formatting import time_span
 from quorate.model.resources.clones import instance_node, stored_id
 from quorate.model.resources.workload import GroupSpec, wants_online
+from quorate.model.text.formatting import time_span
 
 
 class NextDecisions(LocalValue):

@@ -24,11 +24,11 @@ from quorate.core.quorum.votes import LIGHT_VOTERS, MAX_VOTERS
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
-from quorate.model.formatting import join_names
 from quorate.model.messages.message import with_kind
 from quorate.model.quorum.configuration import MEMBER_MODELS, QUORUM_VOTER
 from quorate.model.resources.names import full_name
 from quorate.model.resources.workload import GroupSpec, Reason
+from quorate.model.text.formatting import join_names
 
 
 def is_admission_refused(view: ClusterView, node: int, wall_s: float) -> bool:

@@ -19,7 +19,6 @@ from quorate.core.placement.replicas import (
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name, node_title
 from quorate.model.base import LocalValue
-from quorate.model.formatting import join_names
 from quorate.model.resources.replication import (
     AGENT_TYPES,
     NO_DETAILS,
@@ -30,6 +29,7 @@ from quorate.model.resources.replication import (
     ReplicationRecord,
 )
 from quorate.model.resources.workload import Assignment, ResourceSpec
+from quorate.model.text.formatting import join_names
 
 
 class ReplicaDescription(LocalValue, kw_only=True):

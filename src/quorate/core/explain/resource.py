@@ -18,8 +18,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.core.view.reasons import node_name
 from quorate.model.base import LocalValue
-from quorate.model.formatting import pluralize, time_span, times
-from quorate.model.maintenance import ResourceMaintenance
+from quorate.model.resources.maintenance import ResourceMaintenance
 from quorate.model.resources.resource_type import NEVER_MS
 from quorate.model.resources.workload import (
     Assignment,
@@ -28,6 +27,7 @@ from quorate.model.resources.workload import (
     ResourceStatus,
     should_be_online,
 )
+from quorate.model.text.formatting import pluralize, time_span, times
 
 
 class ResourceExplanation(LocalValue):

@@ -10,7 +10,7 @@ node has formed the cluster.
 from __future__ import annotations
 
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.membership import FormingRecord
+from quorate.model.cluster.membership import FormingRecord
 
 CLEAN_STOP_PROOFS = frozenset({"released", "ended"})
 

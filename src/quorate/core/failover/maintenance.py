@@ -8,7 +8,7 @@ even if its record still exists.
 from __future__ import annotations
 
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.maintenance import Maintenance
+from quorate.model.resources.maintenance import Maintenance
 from quorate.model.resources.workload import Reason
 
 

@@ -9,7 +9,7 @@ from quorate.core.fencing.required_proof import required_level
 from quorate.core.fencing.targets import fence_levels
 from quorate.core.fencing.watchdog_proof import watchdog_timeout_s
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.fencing import FenceDevice
+from quorate.model.cluster.fencing import FenceDevice
 from quorate.model.resources.proofs import ProofLevel
 
 

@@ -13,7 +13,7 @@ from typing import Final
 from quorate.core.eligibility.unit_control import why_stop_is_needed
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
-from quorate.model.membership import Proof
+from quorate.model.cluster.membership import Proof
 from quorate.model.resources.proofs import PROOF_LEVELS, ProofLevel
 from quorate.model.resources.replicated_disks import REPLICATED_DISK, device_of
 from quorate.model.resources.workload import ResourceSpec

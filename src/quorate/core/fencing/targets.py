@@ -18,8 +18,8 @@ from quorate.core.fencing.required_proof import groups_waiting_for_proof
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
-from quorate.model.fencing import FenceAction, FenceAttempt, FenceDevice, FenceHistory
-from quorate.model.membership import Attestation, MemberRecord
+from quorate.model.cluster.fencing import FenceAction, FenceAttempt, FenceDevice, FenceHistory
+from quorate.model.cluster.membership import Attestation, MemberRecord
 from quorate.model.records import Guard, Put, Unchanged, guard
 
 ATTEMPTS_KEPT: Final = 20

@@ -19,7 +19,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
-from quorate.model.membership import CoordinatorRecord, Proof
+from quorate.model.cluster.membership import CoordinatorRecord, Proof
 from quorate.model.quorum.configuration import QUORUM_VOTER
 
 

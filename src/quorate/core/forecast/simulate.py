@@ -29,7 +29,7 @@ from quorate.core.view.decision_time import DecisionTime
 from quorate.model import keys
 from quorate.model.base import LocalValue, Value, encode, replace
 from quorate.model.base import replace as altered
-from quorate.model.membership import MemberRecord, Proof
+from quorate.model.cluster.membership import MemberRecord, Proof
 from quorate.model.records import Position, WatchEvent
 from quorate.model.resources.workload import Assignment, Reason, is_as_desired, should_be_online
 

@@ -10,8 +10,8 @@ from quorate.core.group_run import restart_policy
 from quorate.core.group_run.commands import Command, ForceOffline
 from quorate.core.group_run.order import ResourceOrder
 from quorate.core.group_run.resource_run import ResourceRun
-from quorate.model.formatting import pluralize
 from quorate.model.resources.workload import STOPPED_STATES, GroupIntent, Reason, ResourceSpec
+from quorate.model.text.formatting import pluralize
 
 EMBEDDED_FAILURE_WINDOW_S: Final = 3600.0
 """A second embedded failure within this many seconds is final, and gets no restart (behaviours 03 §14.3)."""

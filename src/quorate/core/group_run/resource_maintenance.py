@@ -10,7 +10,7 @@ from collections.abc import Mapping
 from types import MappingProxyType
 
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.maintenance import ResourceMaintenance
+from quorate.model.resources.maintenance import ResourceMaintenance
 from quorate.model.resources.workload import Assignment, GroupIntent
 
 NO_MAINTENANCE: Mapping[str, ResourceMaintenance] = MappingProxyType({})

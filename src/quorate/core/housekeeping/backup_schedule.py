@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.model.backup.archive import BackupStatus
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.problems import Problem, error, warning
 
 RETRY_S: Final = 300.0

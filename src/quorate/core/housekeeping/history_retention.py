@@ -11,8 +11,8 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.change_id import change_id_time_s
-from quorate.model.enrolment import TokenRecord
+from quorate.model.cluster.enrolment import TokenRecord
+from quorate.model.history.change_id import change_id_time_s
 
 MIN_AGE_S: Final = 600.0
 DAY_S: Final = 86_400.0

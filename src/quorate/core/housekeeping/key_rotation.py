@@ -11,7 +11,7 @@ from collections.abc import Collection, Mapping
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
 from quorate.model.quorum.configuration import QUORUM_VOTER
-from quorate.model.shared_keys import KEY_STEPS, KeyRotation, KeyStatus, NodeKeys, split_pem_bundle
+from quorate.model.security.shared_keys import KEY_STEPS, KeyRotation, KeyStatus, NodeKeys, split_pem_bundle
 
 
 def next_state(change: KeyRotation, key_progress: Mapping[int, KeyStatus], up: Collection[int]) -> KeyRotation | None:

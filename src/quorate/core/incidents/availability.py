@@ -11,7 +11,8 @@ from typing import Final
 
 from quorate.core.incidents.interruptions import EndedInterruption, InterruptionRecorder, online_since_s
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.availability import (
+from quorate.model.base import replace
+from quorate.model.monitoring.availability import (
     NOT_COUNTED,
     CauseTotal,
     GroupAvailability,
@@ -19,7 +20,6 @@ from quorate.model.availability import (
     InterruptionCause,
     LastCoordinator,
 )
-from quorate.model.base import replace
 
 RECORD_OPEN_AFTER_S: Final = 60.0
 """An interruption that has lasted this many seconds is recorded before it ends."""

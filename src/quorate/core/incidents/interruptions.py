@@ -19,9 +19,9 @@ from quorate.core.incidents.lapses import (
 )
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
-from quorate.model.availability import NOT_COUNTED, Interruption, InterruptionCause
 from quorate.model.base import LocalValue
-from quorate.model.lapses import Resumption
+from quorate.model.cluster.lapses import Resumption
+from quorate.model.monitoring.availability import NOT_COUNTED, Interruption, InterruptionCause
 from quorate.model.resources.clones import stored_id
 from quorate.model.resources.workload import FAILED_STATES, GroupStatus, ResourceSpec, should_be_online, wants_online
 

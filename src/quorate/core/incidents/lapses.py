@@ -1,6 +1,6 @@
 """Build a node's status of its own lease lapses (suspensions) and stalls, and interpret such statuses.
 
-`model.lapses` defines the records. A reader takes only durations from them, and places these on its own clock.
+`model.cluster.lapses` defines the records. A reader takes only durations from them, and places these on its own clock.
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ from quorate.core.network.discovery import timings_of
 from quorate.core.timings.suspend_limits import suspend_obstacle
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import MutableState, replace
-from quorate.model.lapses import PAUSES_KEPT, PAUSES_KEPT_S, LapsesStatus, Pause, Resumption
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.lapses import PAUSES_KEPT, PAUSES_KEPT_S, LapsesStatus, Pause, Resumption
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.resources.workload import wants_online
 
 REPORT_DELAY_S: Final = 0.5

@@ -10,11 +10,11 @@ from quorate.core.incidents.lapses import exceeded_suspend_limit, kill_reason
 from quorate.core.incidents.timeline import AffectedGroup
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name, node_title
-from quorate.model.formatting import join_names, pluralize
-from quorate.model.incident import Incident, IncidentCause, IncidentEntry, IncidentOutcome, PhaseDurations
-from quorate.model.lapses import Resumption
+from quorate.model.cluster.lapses import Resumption
 from quorate.model.messages.events import STEPS
 from quorate.model.messages.message import filled
+from quorate.model.monitoring.incident import Incident, IncidentCause, IncidentEntry, IncidentOutcome, PhaseDurations
+from quorate.model.text.formatting import join_names, pluralize
 
 MAX_DETAILED_GROUPS = 20
 """With more groups than this, an incident's timeline has only the first and the last entry of each kind of step."""

@@ -19,9 +19,9 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import MutableState
-from quorate.model.formatting import readable, seconds
-from quorate.model.planned_moves import MovedGroup, PlannedMoves
+from quorate.model.history.planned_moves import MovedGroup, PlannedMoves
 from quorate.model.resources.workload import Assignment, wants_online
+from quorate.model.text.formatting import readable, seconds
 
 QUIET_S: Final = 2.0
 """The moves of a change are finished when nothing has moved for this many seconds. A drain moves some groups later."""

@@ -33,12 +33,12 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_reason, node_name, proof_sentence
 from quorate.model import keys
 from quorate.model.base import MutableState, replace
-from quorate.model.formatting import pluralize
-from quorate.model.incident import Incident
-from quorate.model.lapses import Resumption
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.lapses import Resumption
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.monitoring.incident import Incident
 from quorate.model.resources.clones import AT
 from quorate.model.resources.workload import FAILED_STATES, Assignment, GroupStatus, ResourceStatus, wants_online
+from quorate.model.text.formatting import pluralize
 
 MAX_OPEN_S = 1800.0
 """After this time (seconds) an incident is closed even if some of its groups are not settled."""

@@ -6,7 +6,7 @@ from quorate.core.view.clones import is_clone_instance
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import format_past_reason, format_reason
 from quorate.model.base import MutableState
-from quorate.model.incident import IncidentGroup, IncidentOutcome, PhaseDurations
+from quorate.model.monitoring.incident import IncidentGroup, IncidentOutcome, PhaseDurations
 from quorate.model.resources.workload import is_as_desired, wants_online
 
 SETTLED_AFTER_S = 5.0

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from quorate.core.membership.versions import software_of
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.etcd_versions import EtcdVersions, check_etcd_upgrade, numbers
 from quorate.model.problems import Problem, error
+from quorate.model.quorum.etcd_versions import EtcdVersions, check_etcd_upgrade, numbers
 
 
 def etcd_versions(view: ClusterView) -> EtcdVersions:

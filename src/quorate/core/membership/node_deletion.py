@@ -13,10 +13,10 @@ from typing import Final
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.nodes import EvictedNode, Eviction, NodeSpec
+from quorate.model.cluster.nodes import EvictedNode, Eviction, NodeSpec
 from quorate.model.records import Delete, Guard, Put, Write, guard
 from quorate.model.resources.node_values import node_of
-from quorate.model.shared_keys import next_rotation
+from quorate.model.security.shared_keys import next_rotation
 
 MAX_CLEANUP_WRITES: Final = 500
 MAX_CLEANUP_BYTES: Final = 512 << 10

@@ -17,7 +17,7 @@ from quorate.core.authority.step_context import peer_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode
-from quorate.model.membership import NodeFailures
+from quorate.model.cluster.membership import NodeFailures
 from quorate.model.records import Guard, Put, Unchanged, guard
 
 PERIOD_S: Final = 3600.0

@@ -10,8 +10,8 @@ from typing import Final
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
+from quorate.model.cluster.versions import Software
 from quorate.model.problems import Problem, error
-from quorate.model.versions import Software
 
 PROPERTY_LEVELS: Final = {
     ("alert receiver", "alive_every_s"): 4,

@@ -15,8 +15,8 @@ from quorate.core.authority.heartbeat_intervals import HeartbeatSettings, NodeLo
 from quorate.core.authority.timings import Timings
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue, MutableState, replace
-from quorate.model.nodes import ClusterSpec, NodeSpec
-from quorate.model.topology import AdapterStatus, NetworkRole, NetworkSpec
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.topology import AdapterStatus, NetworkRole, NetworkSpec
 
 Subnet = ipaddress.IPv4Network | ipaddress.IPv6Network
 Interface = ipaddress.IPv4Interface | ipaddress.IPv6Interface

@@ -12,8 +12,8 @@ from collections.abc import Mapping
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import LocalValue
-from quorate.model.nodes import NodeSpec
-from quorate.model.topology import AdapterStatus, InterfaceState, NetworkSpec, NetworkState, PathsStatus
+from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.cluster.topology import AdapterStatus, InterfaceState, NetworkSpec, NetworkState, PathsStatus
 
 
 class NetworkInterface(LocalValue):

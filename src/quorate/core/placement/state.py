@@ -13,8 +13,8 @@ from typing import Final
 
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.occupancy import NodeLoad, Occupancy, allocation_of, allocation_on
-from quorate.model.fault_domains import KINDS, FaultDomainKind
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.fault_domains import KINDS, FaultDomainKind
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.resources.workload import Assignment, GroupSpec, Reason, SeparationLevel
 
 EVACUATION_CODES: Final = frozenset({"node_down", "node_stopping", "node_draining", "node_evicted_soon"})

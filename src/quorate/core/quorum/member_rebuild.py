@@ -11,7 +11,7 @@ from typing import Final
 
 from quorate.core.authority.messages import Heard
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumSpec
 from quorate.model.quorum.member_log import MemberLog
 

@@ -13,8 +13,8 @@ from quorate.core.quorum.votes import has_majority
 from quorate.core.view.cluster_view import ClusterView
 from quorate.core.view.reasons import node_name
 from quorate.model.base import replace
-from quorate.model.lapses import PAUSES_KEPT_S
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.lapses import PAUSES_KEPT_S
+from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.problems import Problem, warning
 from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.resources.workload import ResourceSpec

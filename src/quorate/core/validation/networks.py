@@ -15,8 +15,8 @@ from typing import Final
 from quorate.core.authority.timings import PROFILES
 from quorate.core.validation.measurements import Measurements, check_result, join_names, where_of
 from quorate.model.base import replace
-from quorate.model.formatting import pluralize
 from quorate.model.problems import Problem, Severity, error, warning
+from quorate.model.text.formatting import pluralize
 from quorate.schema.validation import MachineAddress, MachineFacts, MeasuredPath, ValidationCheck
 
 MAX_PACKET_LOSS: Final = 0.02

@@ -6,8 +6,8 @@ from typing import Final
 
 from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.core.validation.measurements import Measurements, check_result, join_names
-from quorate.model.formatting import pluralize
 from quorate.model.problems import warning
+from quorate.model.text.formatting import pluralize
 from quorate.schema.validation import ValidationCheck
 
 SAME_SITE_US: Final = 1000

@@ -9,8 +9,8 @@ from typing import Final
 
 from quorate.core.validation.measurements import Measurements, check_result, join_names, where_of
 from quorate.model.base import replace
-from quorate.model.formatting import pluralize
 from quorate.model.problems import Problem, error, warning
+from quorate.model.text.formatting import pluralize
 from quorate.schema.validation import MachineFacts, ValidationCheck
 
 _STEPS: Final = {

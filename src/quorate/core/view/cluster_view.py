@@ -13,20 +13,21 @@ from typing import Final, TypeVar
 from quorate.core.authority.authority_view import AuthorityView, Versioned
 from quorate.core.view.occupancy import Occupancy, allocation_of
 from quorate.model import keys
-from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.backup.archive import BackupStatus
 from quorate.model.backup.checkpoint import CheckpointState
 from quorate.model.base import CorruptData, LocalValue, decode
-from quorate.model.checks import CheckReport, CheckSpec
-from quorate.model.cluster_certificate import ClusterCertificate
-from quorate.model.drills import Drill
-from quorate.model.fault_domains import FaultDomainTree
-from quorate.model.fencing import FenceDevice, FenceHistory
-from quorate.model.incident import Incident
-from quorate.model.lapses import LapsesStatus
-from quorate.model.membership import FormingRecord, NodeFailures, WatchdogStatus
-from quorate.model.nodes import ClusterIntent, ClusterSpec, EvictedNode, NodeIntent, NodeSpec
-from quorate.model.planned_moves import PlannedMoves
+from quorate.model.cluster.checks import CheckReport, CheckSpec
+from quorate.model.cluster.drills import Drill
+from quorate.model.cluster.fault_domains import FaultDomainTree
+from quorate.model.cluster.fencing import FenceDevice, FenceHistory
+from quorate.model.cluster.lapses import LapsesStatus
+from quorate.model.cluster.membership import FormingRecord, NodeFailures, WatchdogStatus
+from quorate.model.cluster.nodes import ClusterIntent, ClusterSpec, EvictedNode, NodeIntent, NodeSpec
+from quorate.model.cluster.topology import AdaptersStatus, NetworkSpec, PathsStatus
+from quorate.model.cluster.versions import Software
+from quorate.model.history.planned_moves import PlannedMoves
+from quorate.model.monitoring.alerts import Alert, AlertReceiver
+from quorate.model.monitoring.incident import Incident
 from quorate.model.quorum.configuration import LIGHT_KINDS, QUORUM_VOTER, ForcedQuorum, QuorumSpec, QuorumStatus
 from quorate.model.quorum.store_member import MemberStatus
 from quorate.model.quorum.witness_host import EnrolledWitness
@@ -48,11 +49,10 @@ from quorate.model.resources.type_reports import TypesStatus
 from quorate.model.resources.units import UnitsStatus
 from quorate.model.resources.unmanaged import ServersStatus
 from quorate.model.resources.workload import Assignment, GroupIntent, GroupSetSpec, GroupSpec, GroupStatus, ResourceSpec
-from quorate.model.sessions import ConsoleSession, Password, SignInLink
-from quorate.model.shared_keys import KeyRotation, KeyStatus
-from quorate.model.topology import AdaptersStatus, NetworkSpec, PathsStatus
-from quorate.model.users import UserCertificate
-from quorate.model.versions import Software
+from quorate.model.security.cluster_certificate import ClusterCertificate
+from quorate.model.security.sessions import ConsoleSession, Password, SignInLink
+from quorate.model.security.shared_keys import KeyRotation, KeyStatus
+from quorate.model.security.users import UserCertificate
 
 T = TypeVar("T")
 V = TypeVar("V")

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.fault_domains import KINDS, FaultDomain, FaultDomainKind, FaultDomainTree
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.fault_domains import KINDS, FaultDomain, FaultDomainKind, FaultDomainTree
+from quorate.model.cluster.nodes import NodeSpec
 
 Domains = Mapping[str, FaultDomain]
 """Fault domains by their names in lower case."""

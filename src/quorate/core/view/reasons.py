@@ -11,10 +11,10 @@ from collections.abc import Callable
 from typing import Final
 
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.formatting import pluralize, readable, state_phrase
 from quorate.model.messages.message import filled, with_kind
 from quorate.model.messages.reasons import CAUSES, PROOFS, REASONS
 from quorate.model.resources.workload import Reason, ResourceState, shown_state
+from quorate.model.text.formatting import pluralize, readable, state_phrase
 
 NameOf = Callable[[int], str]
 """A function that returns the name of a node for its number."""

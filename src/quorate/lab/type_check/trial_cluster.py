@@ -8,8 +8,8 @@ from typing import Final
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, encode
-from quorate.model.membership import MemberRecord
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.membership import MemberRecord
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import error
 from quorate.model.records import Position, WatchEvent
 from quorate.model.resources.properties import PropertyValue

@@ -6,6 +6,7 @@ from functools import partial
 from typing import Final
 
 from quorate.model.backup.checkpoint import MAX_CHECKPOINT_KIB
+from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.common_properties.builders import (
     DESCRIPTION,
     ID,
@@ -14,7 +15,6 @@ from quorate.model.common_properties.builders import (
     read_only_property,
     settable_property,
 )
-from quorate.model.nodes import ClusterSpec
 from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind
 from quorate.model.resources.resource_type import NEVER_MS

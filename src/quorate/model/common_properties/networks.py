@@ -8,6 +8,7 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
+from quorate.model.cluster.topology import MAX_METRIC, NetworkSpec
 from quorate.model.common_properties.builders import (
     DESCRIPTION,
     ID,
@@ -17,7 +18,6 @@ from quorate.model.common_properties.builders import (
     read_only_property,
     settable_property,
 )
-from quorate.model.topology import MAX_METRIC, NetworkSpec
 
 settable: Final = partial(settable_property, NetworkSpec)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import Final
 
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.common_properties.builders import (
     DESCRIPTION,
     STATE,
@@ -12,7 +13,6 @@ from quorate.model.common_properties.builders import (
     read_only_property,
     settable_property,
 )
-from quorate.model.nodes import NodeSpec
 from quorate.model.resources.properties import PropertyForm
 
 settable: Final = partial(settable_property, NodeSpec)

@@ -6,7 +6,7 @@ import shlex
 import string
 from typing import NamedTuple, TypeAlias
 
-from quorate.model.formatting import without_error_codes
+from quorate.model.text.formatting import without_error_codes
 
 
 class Message(NamedTuple):

@@ -18,7 +18,7 @@ from typing import Final, Literal
 
 from quorate.model.base import Value
 from quorate.model.problems import Problem, Refused, error, quoted, similar_name
-from quorate.model.secret_rule import is_secret_name
+from quorate.model.security.secret_rule import is_secret_name
 
 LightKind = Literal["share", "s3", "azure"]
 

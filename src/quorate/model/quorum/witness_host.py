@@ -6,8 +6,8 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
-from quorate.model.etcd_versions import EtcdVersions
-from quorate.model.shared_keys import KeyStatus
+from quorate.model.quorum.etcd_versions import EtcdVersions
+from quorate.model.security.shared_keys import KeyStatus
 
 
 class WitnessRequest(Value, frozen=True, kw_only=True):

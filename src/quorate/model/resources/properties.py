@@ -10,11 +10,11 @@ from collections import Counter
 from collections.abc import Callable, Sized
 from typing import Final, assert_never
 
-from quorate.model.amounts import example_of, format_amount, parse_amount
 from quorate.model.base import Value, replace
 from quorate.model.problems import MAX_PROBLEMS, Problem, error, quoted
 from quorate.model.resources.health_check import parse_health_check
 from quorate.model.resources.path_use import PathUse
+from quorate.model.text.amounts import example_of, format_amount, parse_amount
 
 MAX_FORM_CHARACTERS: Final = 32_768
 """Maximum length of a value that is parsed. Environments are exempt: they are not parsed, and can hold certificates."""

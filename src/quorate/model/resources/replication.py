@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import Final, Literal
 
-from quorate.model.amounts import format_size
 from quorate.model.base import Value
+from quorate.model.text.amounts import format_size
 
 Position = tuple[int, ...]
 """The position of the newest change on a replica's disk. A greater position has more changes.

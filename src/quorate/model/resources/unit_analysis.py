@@ -16,8 +16,8 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.formatting import join_names
 from quorate.model.resources.units import SUFFIX, TYPE_PREFIX
+from quorate.model.text.formatting import join_names
 
 Settings = Mapping[str, str]
 """The properties of one unit. Several commands of one property are separate lines."""

@@ -11,11 +11,11 @@ from typing import Final, Literal
 
 from quorate.model.backup.checkpoint import Checkpoint
 from quorate.model.base import Value
-from quorate.model.maintenance import Maintenance, ResourceMaintenance
 from quorate.model.resources.health_check import CheckResult
+from quorate.model.resources.maintenance import Maintenance, ResourceMaintenance
 from quorate.model.resources.proofs import ProofLevel
 from quorate.model.resources.replication import AcceptableLoss, AcceptedLoss, ReplicaRequest
-from quorate.model.secret import Secret
+from quorate.model.security.secret import Secret
 
 PropertyValue = None | bool | int | float | str | list[str | int | float | bool]
 ResourceState = Literal[

@@ -12,10 +12,10 @@ from pathlib import Path
 
 from quorate.files.paths import create_directory, fsync_directory
 from quorate.model.base import CorruptData, Value, decode, encode
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.configuration import QuorumSpec
-from quorate.model.users import UserCertificate
+from quorate.model.security.users import UserCertificate
 from quorate.node.config.paths import FilePaths
 
 

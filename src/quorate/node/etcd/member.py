@@ -27,7 +27,7 @@ from quorate.core.quorum.votes import MAX_VOTERS
 from quorate.files.paths import fsync_directory
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import Put, Unchanged
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from quorate.adapters.etcd.errors import EtcdError
 from quorate.core.quorum.member_rebuild import can_resync_member, only_other_voter, rebuild_obstacle
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Refused
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import LocalMember

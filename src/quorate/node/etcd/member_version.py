@@ -17,8 +17,8 @@ from quorate.core.membership.etcd_versions import etcd_versions, installed_etcd_
 from quorate.core.membership.versions import software_of
 from quorate.core.timings.member_timings import has_majority_without, is_profile_changing
 from quorate.model.base import encode, replace
-from quorate.model.etcd_versions import EtcdReport, numbers
 from quorate.model.quorum.configuration import MEMBER_NAME
+from quorate.model.quorum.etcd_versions import EtcdReport, numbers
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import LocalMember, etcd_binary

@@ -15,8 +15,8 @@ from quorate.adapters.etcd.program import BINARY_ENVIRONMENT, EtcdMissing, find_
 from quorate.core.membership.etcd_versions import version_change_problems
 from quorate.files.path_rights import command_problem
 from quorate.model.base import CorruptData, LocalValue, decode
-from quorate.model.etcd_versions import EtcdVersions, format_version, numbers
 from quorate.model.problems import Problem, error
+from quorate.model.quorum.etcd_versions import EtcdVersions, format_version, numbers
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.runtime.child_programs import ChildProgram

@@ -20,7 +20,7 @@ from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable
 from quorate.adapters.etcd.program import MemberTls
 from quorate.files import key_names
 from quorate.model.base import replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import MEMBER_NAME
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.node_certificate import issue_node_certificate

@@ -21,7 +21,7 @@ from quorate.core.quorum.votes import NodeVote, StoreMember, VoteState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import MEMBER_MODELS, MEMBER_NAME, QUORUM_VOTER, QuorumSpec
 from quorate.model.records import Delete, Guard, Put, Unchanged, guard
 from quorate.node.context import NodeContext

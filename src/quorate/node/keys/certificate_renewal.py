@@ -15,11 +15,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from quorate.certificates import TIME_FORMAT, Certificate, parse_certificate
-from quorate.model.formatting import pluralize
 from quorate.model.messages.message import with_kind
 from quorate.model.problems import Problem, Refused, error, warning
-from quorate.model.shared_keys import split_pem_bundle
-from quorate.model.users import MAX_DAYS
+from quorate.model.security.shared_keys import split_pem_bundle
+from quorate.model.security.users import MAX_DAYS
+from quorate.model.text.formatting import pluralize
 from quorate.node.keys.node_certificate import certificate_names
 from quorate.node.log import log
 from quorate.runtime.threads import in_thread

@@ -12,9 +12,9 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from quorate.files import key_names
-from quorate.model.enrolment import Credentials
-from quorate.model.nodes import NodeSpec
-from quorate.model.shared_keys import KeyStatus, NodeKeys, split_pem_bundle
+from quorate.model.cluster.enrolment import Credentials
+from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.security.shared_keys import KeyStatus, NodeKeys, split_pem_bundle
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.key_files import key_files, key_progress, read_keys
 from quorate.node.keys.node_certificate import issue_node_certificate

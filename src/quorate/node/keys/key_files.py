@@ -12,8 +12,8 @@ from typing import Final
 
 from quorate.files import key_names
 from quorate.model.base import decode, encode, replace
-from quorate.model.nodes import NodeSpec
-from quorate.model.shared_keys import KeyStatus, NodeKeys, SharedKeys, split_pem_bundle
+from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.security.shared_keys import KeyStatus, NodeKeys, SharedKeys, split_pem_bundle
 from quorate.node.config.identity import write_file
 from quorate.node.keys.node_certificate import issue_node_certificate
 

@@ -28,9 +28,9 @@ from quorate.core.housekeeping.key_rotation import (
 )
 from quorate.model import keys
 from quorate.model.base import CorruptData, encode
-from quorate.model.nodes import EvictedNode, NodeSpec
+from quorate.model.cluster.nodes import EvictedNode, NodeSpec
 from quorate.model.records import Guard, Put, Unchanged, guard
-from quorate.model.shared_keys import (
+from quorate.model.security.shared_keys import (
     KeyRotation,
     KeyStatus,
     NodeKeys,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 
 if TYPE_CHECKING:
     from quorate.adapters.pki import CertificateAndKey

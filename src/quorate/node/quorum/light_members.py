@@ -16,8 +16,8 @@ from quorate.adapters.etcd.messages import Member, Status
 from quorate.adapters.etcd.peers import PeerClient, PeerUnreachable
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.messages.message import with_kind
-from quorate.model.nodes import NodeSpec
 from quorate.model.quorum.configuration import QuorumStatus
 from quorate.model.records import Put, Unchanged
 from quorate.node.context import NodeContext

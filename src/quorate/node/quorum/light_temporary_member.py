@@ -19,7 +19,7 @@ from typing import Final
 from quorate.adapters.etcd.program import command
 from quorate.adapters.kernel.routes import Routes
 from quorate.model.base import replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.node.context import NodeContext
 from quorate.node.etcd.member import etcd_binary, member_name, member_settings
 from quorate.node.etcd.temporary_member import fetch_members, peer_list, temporary_member_certificate

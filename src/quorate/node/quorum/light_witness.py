@@ -25,8 +25,8 @@ from quorate.core.quorum.light_witness import (
 from quorate.core.quorum.light_witness_view import all_stopped_using_witness, has_head_start, wanted_holder
 from quorate.model import keys
 from quorate.model.base import CorruptData, encode
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.messages.message import with_kind
-from quorate.model.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, warning
 from quorate.model.quorum.configuration import QuorumStatus
 from quorate.model.quorum.light_witness import BOTH, CLOSED

@@ -20,7 +20,7 @@ from quorate.core.authority.timings import PROFILES
 from quorate.core.quorum.storage_claims import ControlMode, hears_active_node, wanted_mode
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.quorum.configuration import MEMBER_MODELS, MEMBER_NAME, QuorumSpec, QuorumStatus
 from quorate.model.records import Put, Unchanged
 from quorate.node.context import NodeContext

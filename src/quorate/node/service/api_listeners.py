@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from quorate.certificates import load_library
 from quorate.model.base import CorruptData, decode
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, warning
 from quorate.model.records import WatchBatch
 from quorate.node.config.console_user import console_ids

@@ -12,10 +12,10 @@ from quorate.core.group_run import BringOnline, Command, ForceOffline, TakeOffli
 from quorate.core.membership.versions import newer_properties
 from quorate.core.replication.replica import Promotion
 from quorate.model.base import LocalValue, replace
+from quorate.model.cluster.versions import RELEASE
 from quorate.model.resources.node_values import values_on
 from quorate.model.resources.probation import check_id_of
 from quorate.model.resources.workload import NO_FLAGS, STOPPED_STATES, ResourceFlags, ResourceSpec, ResourceState
-from quorate.model.versions import RELEASE
 from quorate.wire import host_channel as channel
 
 CONTROL_TIMEOUT_S: Final = 8.0

@@ -11,8 +11,8 @@ from quorate.core.authority.membership import Membership
 from quorate.core.network.discovery import timings_of
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model.base import replace
-from quorate.model.etcd_versions import EtcdReport
 from quorate.model.problems import Refused
+from quorate.model.quorum.etcd_versions import EtcdReport
 from quorate.node.config.identity import load_identity, load_saved_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load

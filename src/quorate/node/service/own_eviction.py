@@ -15,7 +15,7 @@ import asyncio
 from typing import Final
 
 from quorate.core.membership.eviction_steps import may_leave
-from quorate.model.nodes import EvictedNode
+from quorate.model.cluster.nodes import EvictedNode
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.node.service.run_loop import RunLoop

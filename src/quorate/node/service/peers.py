@@ -8,7 +8,7 @@ from typing import Final
 from quorate.core.authority.forced_epoch import on_older_timeline
 from quorate.core.network.discovery import network_metrics
 from quorate.core.quorum.recovery import working_members
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.node.context import NodeContext
 from quorate.wire import sentinel_channel as channel
 

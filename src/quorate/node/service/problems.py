@@ -11,10 +11,10 @@ from quorate.core.membership.versions import functional_level, incompatibility
 from quorate.core.quorum.member_health import port_in_use_message
 from quorate.core.quorum.recovery import plan_force_quorum
 from quorate.model.base import LocalValue
+from quorate.model.cluster.versions import OWN_SOFTWARE
 from quorate.model.problems import Problem, error
 from quorate.model.quorum.configuration import QUORUM_VOTER
 from quorate.model.quorum.store_member import MemberStatus
-from quorate.model.versions import OWN_SOFTWARE
 from quorate.node.config.settings import password_problem
 from quorate.node.context import NodeContext
 from quorate.node.keys.certificate_renewal import clock_problem

@@ -25,8 +25,8 @@ from quorate.model.problems import Refused, error, quoted
 from quorate.model.resources.clones import stored_id
 from quorate.model.resources.units import unit_of
 from quorate.model.resources.workload import ResourceSpec
-from quorate.model.secret_mask import LONG_BYTES, SecretMask
-from quorate.model.secret_rule import secret_parts
+from quorate.model.security.secret_mask import LONG_BYTES, SecretMask
+from quorate.model.security.secret_rule import secret_parts
 from quorate.node.config.paths import FilePaths
 from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
 from quorate.ports.worker import Worker

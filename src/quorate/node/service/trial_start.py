@@ -11,8 +11,8 @@ import sys
 from typing import Final
 
 from quorate.model.base import encode
+from quorate.model.cluster.versions import OWN_SOFTWARE
 from quorate.model.problems import Refused
-from quorate.model.versions import OWN_SOFTWARE
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.release_check import check_etcd_of_node
 from quorate.node.service.load_context import load_context

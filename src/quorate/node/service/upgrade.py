@@ -16,8 +16,8 @@ from quorate.core.membership.upgrade_order import next_upgrade, pending_upgrade
 from quorate.core.membership.versions import incompatibility, software_of
 from quorate.files.path_rights import change_problem
 from quorate.model.base import CorruptData, decode, replace
+from quorate.model.cluster.versions import Software
 from quorate.model.problems import Refused
-from quorate.model.versions import Software
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.runtime.child_programs import ChildProgram

@@ -14,7 +14,7 @@ from quorate.core.authority.forced_epoch import timeline_of
 from quorate.core.network.discovery import initial_networks
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode
-from quorate.model.membership import CoordinatorRecord
+from quorate.model.cluster.membership import CoordinatorRecord
 from quorate.model.records import Absent, Put, StoreSnapshot, WatchBatch, Write
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext

@@ -26,13 +26,13 @@ from quorate.core.authority.timings import PROFILES
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import LocalValue, encode, replace
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec, ProfileName
+from quorate.model.cluster.versions import RELEASE
 from quorate.model.common_properties.cluster import ADDRESS
-from quorate.model.nodes import ClusterSpec, NodeSpec, ProfileName
 from quorate.model.problems import Problem, Refused, error, has_errors, quoted, warning
 from quorate.model.records import Put
 from quorate.model.resources.properties import check_value
-from quorate.model.users import MAX_DAYS, UserCertificate
-from quorate.model.versions import RELEASE
+from quorate.model.security.users import MAX_DAYS, UserCertificate
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_signer import issue_credentials, node_files

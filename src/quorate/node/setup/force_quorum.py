@@ -38,7 +38,7 @@ from quorate.core.view.cluster_view import ClusterView
 from quorate.files.paths import fsync_directory
 from quorate.model import keys
 from quorate.model.base import MutableState, encode, replace
-from quorate.model.membership import CoordinatorRecord, MemberRecord
+from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.messages.message import with_kind
 from quorate.model.problems import Refused, error
 from quorate.model.quorum.configuration import MEMBER_NAME, QUORUM_VOTER, ForcedQuorum

@@ -13,7 +13,7 @@ from quorate.adapters.etcd.data_file import UnreadableData, data_file, has_misma
 from quorate.control.execution.names import unknown_name
 from quorate.core.quorum.votes import majority_of
 from quorate.model.base import LocalValue
-from quorate.model.nodes import NodeSpec
+from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.problems import Problem, Refused, error
 from quorate.model.quorum.configuration import LIGHT_KINDS
 from quorate.node.config.identity import Identity, SavedCluster, load_identity, load_saved_cluster

@@ -18,9 +18,9 @@ from quorate.adapters import pki
 from quorate.control.execution.names import name_problems
 from quorate.files import key_names
 from quorate.model.base import LocalValue
-from quorate.model.enrolment import EnrolmentRequest, EnrolmentResponse
+from quorate.model.cluster.enrolment import EnrolmentRequest, EnrolmentResponse
+from quorate.model.cluster.versions import LOWEST_RELEASE, RELEASE
 from quorate.model.problems import Problem, Refused, error, has_errors, quoted
-from quorate.model.versions import LOWEST_RELEASE, RELEASE
 from quorate.node.config.identity import Identity, SavedCluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load

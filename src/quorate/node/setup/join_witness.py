@@ -19,9 +19,9 @@ from quorate.adapters import pki
 from quorate.control.execution.names import name_problems
 from quorate.core.authority.timings import PROFILES
 from quorate.files import key_names
+from quorate.model.cluster.versions import RELEASE
 from quorate.model.problems import Problem, Refused, error, quoted
 from quorate.model.quorum.witness_host import WitnessRecord, WitnessRequest, WitnessResponse
-from quorate.model.versions import RELEASE
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings
 from quorate.node.etcd.release_check import check_etcd

@@ -18,9 +18,9 @@ from quorate.control.execution.secret_values import decrypt_secrets
 from quorate.core.alerts.cluster_alerts import AlertTracker, Phase, due_messages, surplus_alerts, with_result
 from quorate.core.authority.authority_view import Versioned
 from quorate.model import keys
-from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.base import LocalValue, encode
-from quorate.model.change_id import RANDOM_BYTES, create_change_id
+from quorate.model.history.change_id import RANDOM_BYTES, create_change_id
+from quorate.model.monitoring.alerts import Alert, AlertReceiver
 from quorate.model.problems import Problem
 from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
 from quorate.node.context import NodeContext

@@ -15,8 +15,8 @@ from quorate.control.local_time import month_at, zone_of
 from quorate.core.incidents.availability import ALIVE_INTERVAL_S, changed_records, record_quorum_loss
 from quorate.core.incidents.interruptions import InterruptionRecorder
 from quorate.model import keys
-from quorate.model.availability import GroupAvailability, LastCoordinator
 from quorate.model.base import CorruptData, decode, encode
+from quorate.model.monitoring.availability import GroupAvailability, LastCoordinator
 from quorate.model.records import Delete, Put, Unchanged, Write
 from quorate.node.context import NodeContext
 from quorate.node.log import log

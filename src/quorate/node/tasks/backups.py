@@ -24,7 +24,7 @@ from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.backup.archive import BackupArchive, BackupStatus
 from quorate.model.base import encode, replace
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.records import Guard, Put, Unchanged, guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log

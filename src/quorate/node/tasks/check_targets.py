@@ -12,9 +12,9 @@ from typing import Final, assert_never
 from quorate.adapters.kernel.interfaces import RouteSocket
 from quorate.adapters.kernel.ping import ping
 from quorate.files.path_rights import RUN_REMEDY, command_problem
-from quorate.model.amounts import format_amount, format_size
-from quorate.model.checks import CheckSpec, FreeSpaceCheck, LinkCheck, PingCheck, parse_target
+from quorate.model.cluster.checks import CheckSpec, FreeSpaceCheck, LinkCheck, PingCheck, parse_target
 from quorate.model.resources.health_check import CommandCheck, HttpCheck, TcpCheck
+from quorate.model.text.amounts import format_amount, format_size
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.process_setup import fixed_environment

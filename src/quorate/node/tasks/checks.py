@@ -10,7 +10,7 @@ from quorate.core.authority.authority_view import Versioned
 from quorate.core.eligibility.check_evaluator import CheckEvaluator
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.checks import CheckReport, CheckSpec
+from quorate.model.cluster.checks import CheckReport, CheckSpec
 from quorate.model.records import Delete, Put, Unchanged, WatchBatch, guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log

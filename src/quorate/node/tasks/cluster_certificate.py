@@ -14,8 +14,8 @@ from quorate.control.cluster.certificate import certificate_names, certificate_r
 from quorate.core.view.core_group import cluster_addresses
 from quorate.model import keys
 from quorate.model.base import encode
-from quorate.model.cluster_certificate import BINDING
 from quorate.model.records import Put, Unchanged, guard
+from quorate.model.security.cluster_certificate import BINDING
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext
 from quorate.node.log import log

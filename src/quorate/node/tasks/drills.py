@@ -25,10 +25,10 @@ from quorate.core.drills import (
 from quorate.core.incidents.interruptions import InterruptionRecorder
 from quorate.model import keys
 from quorate.model.base import encode, replace
-from quorate.model.change_id import RANDOM_BYTES, create_change_id
-from quorate.model.drills import Drill
-from quorate.model.enrolment import AuditRecord
-from quorate.model.nodes import NodeIntent
+from quorate.model.cluster.drills import Drill
+from quorate.model.cluster.enrolment import AuditRecord
+from quorate.model.cluster.nodes import NodeIntent
+from quorate.model.history.change_id import RANDOM_BYTES, create_change_id
 from quorate.model.records import Delete, Guard, Put, Unchanged, Write, guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log

@@ -32,8 +32,8 @@ from quorate.core.fencing.targets import (
 from quorate.core.view.reasons import node_name
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode
-from quorate.model.fencing import FenceAction, FenceAttempt, FenceDevice
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.fencing import FenceAction, FenceAttempt, FenceDevice
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.messages.message import with_kind
 from quorate.node.context import NodeContext
 from quorate.node.log import log

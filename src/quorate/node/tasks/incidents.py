@@ -19,7 +19,7 @@ from quorate.core.incidents.planned_moves import MoveRecorder
 from quorate.core.incidents.recorder import IncidentRecorder
 from quorate.model import keys
 from quorate.model.base import Value, encode, replace
-from quorate.model.incident import incident_sort_key
+from quorate.model.monitoring.incident import incident_sort_key
 from quorate.model.records import Delete, Put, Unchanged, Write, guard
 from quorate.node.context import NodeContext
 from quorate.node.log import log

@@ -18,9 +18,9 @@ from quorate.control.queries.stale_data import STALE_AFTER_S, STORE_OUTAGE_CODES
 from quorate.core.alerts.cluster_alerts import Phase, alert_of, with_result
 from quorate.core.alerts.local_alerts import START_HOLD_S, LocalAlerts, describe_local_state, has_coordinator, is_sender
 from quorate.model import keys
-from quorate.model.alerts import Alert, AlertReceiver
 from quorate.model.base import CorruptData, decode, encode, replace
-from quorate.model.change_id import RANDOM_BYTES, create_change_id
+from quorate.model.history.change_id import RANDOM_BYTES, create_change_id
+from quorate.model.monitoring.alerts import Alert, AlertReceiver
 from quorate.model.problems import Problem, Severity, error
 from quorate.node.config.identity import write_file
 from quorate.node.context import NodeContext

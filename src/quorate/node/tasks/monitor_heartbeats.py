@@ -10,8 +10,8 @@ from typing import Final
 
 from quorate.control.execution.read_context import format_rfc3339
 from quorate.model import keys
-from quorate.model.alerts import AlertReceiver
 from quorate.model.base import LocalValue
+from quorate.model.monitoring.alerts import AlertReceiver
 from quorate.model.records import Put, Unchanged
 from quorate.node.context import NodeContext
 from quorate.node.log import log

@@ -23,8 +23,8 @@ from quorate.adapters.kernel.interfaces import (
 from quorate.core.network.discovery import DiscoveryResult, discover, is_other_machine, reportable_adapters
 from quorate.model import keys
 from quorate.model.base import encode
+from quorate.model.cluster.topology import AdaptersStatus, AdapterStatus
 from quorate.model.records import Absent, Guard, Put, Unchanged, WatchBatch, Write, guard
-from quorate.model.topology import AdaptersStatus, AdapterStatus
 from quorate.node.context import NodeContext
 from quorate.node.log import log
 from quorate.ports.store import StoreError

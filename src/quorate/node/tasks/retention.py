@@ -13,8 +13,8 @@ from typing import Final
 from quorate.core.housekeeping.history_retention import HistoryRef, records_to_delete, tokens_to_delete
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode
-from quorate.model.enrolment import TokenRecord
-from quorate.model.history import HistoryFloor
+from quorate.model.cluster.enrolment import TokenRecord
+from quorate.model.history.changes import HistoryFloor
 from quorate.model.records import Delete, Put, StoreSnapshot, Unchanged, Write
 from quorate.node.context import NodeContext
 from quorate.node.log import log

@@ -22,8 +22,8 @@ from quorate.adapters.kernel.interfaces import InterfaceAddress, Link, has_stric
 from quorate.adapters.kernel.neighbours import Neighbours
 from quorate.adapters.process.init_process import PERL
 from quorate.model.base import replace
+from quorate.model.cluster.versions import LOWEST_RELEASE, RELEASE
 from quorate.model.problems import Problem, Refused, error
-from quorate.model.versions import LOWEST_RELEASE, RELEASE
 from quorate.node.config.identity import load_identity
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import load

@@ -14,7 +14,7 @@ from quorate.core.validation.measurements import Measurements
 from quorate.core.validation.networks import common_networks
 from quorate.core.validation.storage import unused_disks
 from quorate.model.base import LocalValue, encode, replace
-from quorate.model.formatting import pluralize
+from quorate.model.text.formatting import pluralize
 from quorate.node.config.settings import Settings
 from quorate.node.validation.facts import wall_time_s
 from quorate.node.validation.joining import RunningCluster

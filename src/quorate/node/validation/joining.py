@@ -12,7 +12,7 @@ from typing import Final
 
 from quorate.core.validation.measurements import Measurements
 from quorate.model.base import LocalValue, replace
-from quorate.model.enrolment import EnrolmentRequest
+from quorate.model.cluster.enrolment import EnrolmentRequest
 from quorate.node.config.settings import Settings
 from quorate.runtime.threads import in_thread
 from quorate.schema.objects import ClusterStatus

@@ -52,10 +52,10 @@ from quorate.core.quorum.witness_host import (
 from quorate.files import key_names
 from quorate.model import keys
 from quorate.model.base import CorruptData, decode, encode, replace
-from quorate.model.etcd_versions import EtcdVersions
-from quorate.model.nodes import ClusterSpec, NodeSpec
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
 from quorate.model.problems import Refused
 from quorate.model.quorum.configuration import MEMBER_NAME
+from quorate.model.quorum.etcd_versions import EtcdVersions
 from quorate.model.quorum.witness_host import WitnessKeys, WitnessKeysRequest, WitnessRecord, WitnessStatus
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.settings import Settings

@@ -14,8 +14,8 @@ from typing import Final, Protocol
 from quorate.model.resources.clones import stored_id
 from quorate.model.resources.properties import PropertyForm, PropertyValue, check_value
 from quorate.model.resources.resource_type import DISK_KINDS
-from quorate.model.secret import Secret, resource_binding
-from quorate.model.secret_rule import secret_parts
+from quorate.model.security.secret import Secret, resource_binding
+from quorate.model.security.secret_rule import secret_parts
 from quorate.ports.secret_keys import CannotDecrypt, SecretKeys
 from quorate.resource_host.facilities.bundle import Facilities
 from quorate.resource_host.lifecycle import phases

@@ -18,7 +18,7 @@ from quorate.model.base import replace
 from quorate.model.resources.agents import is_agent
 from quorate.model.resources.properties import PropertyValue, TakesEffect
 from quorate.model.resources.resource_type import NEVER_MS
-from quorate.model.secret import Secret
+from quorate.model.security.secret import Secret
 from quorate.resource_host.facilities.bundle import Facilities
 from quorate.resource_host.facilities.start_markers import AgentAction, StartMarkers
 from quorate.resource_host.lifecycle import phases, state_machine

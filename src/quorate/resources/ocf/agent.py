@@ -29,7 +29,7 @@ from typing import ClassVar, Final
 from quorate.model.resources.agents import TYPE_PREFIX, agent_instance, agent_refusal
 from quorate.model.resources.properties import PropertyDefinition, PropertyKind, PropertyValue, TakesEffect
 from quorate.model.resources.resource_type import Manifest, Violation
-from quorate.model.secret_rule import is_secret_name
+from quorate.model.security.secret_rule import is_secret_name
 from quorate.resources.long_steps import report_waiting, wait_with_progress
 from quorate.resources.ocf import metadata as ocf_metadata
 from quorate.resources.ocf.metadata import AgentMetadata, AgentUnusable, Parameter, agent_metadata, agent_path

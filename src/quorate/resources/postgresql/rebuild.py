@@ -7,7 +7,7 @@ import contextlib
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Final
 
-from quorate.model.amounts import format_size
+from quorate.model.text.amounts import format_size
 from quorate.resources.existing_data import foreign_database_error
 from quorate.resources.long_steps import wait_with_progress
 from quorate.resources.postgresql.configuration import MAIN_CONF, remote_conninfo, slot_name

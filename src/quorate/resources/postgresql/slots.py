@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.model.amounts import format_size
+from quorate.model.text.amounts import format_size
 from quorate.resources.postgresql.configuration import SLOT_PREFIX
 from quorate.resources.postgresql.server import Server
 from quorate.runtime.clock import running_time_s

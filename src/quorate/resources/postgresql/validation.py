@@ -12,8 +12,8 @@ import re
 from pathlib import Path
 from typing import Final
 
-from quorate.model.amounts import format_size
 from quorate.model.resources.node_check import VALUES_WORK, NodeCheck
+from quorate.model.text.amounts import format_size
 from quorate.resources.postgresql.backups.option_checks import check_options, check_schedules
 from quorate.resources.postgresql.configuration import setting_lines
 from quorate.resources.postgresql.manifest import Settings

@@ -9,8 +9,8 @@ from __future__ import annotations
 import struct
 from typing import Final, Literal
 
-from quorate.model.amounts import format_size
 from quorate.model.base import LocalValue, Value
+from quorate.model.text.amounts import format_size
 from quorate.sdk.resource_type import CannotComeOnlineHere
 
 BLOCK_BYTES: Final = 4096

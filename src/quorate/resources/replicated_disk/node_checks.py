@@ -6,9 +6,9 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files import drbd
-from quorate.model.amounts import format_size
 from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.replicated_disks import device_of
+from quorate.model.text.amounts import format_size
 from quorate.resources.packages import install_hint
 from quorate.resources.replicated_disk.content import DiskContent, foreign_data_problem
 from quorate.resources.replicated_disk.kernel_device import IN_USE_MESSAGE, read_content, run, version_fault

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.model.amounts import format_size
 from quorate.model.resources.replication import ReplicaDetails
+from quorate.model.text.amounts import format_size
 from quorate.resources.long_steps import report_waiting
 from quorate.resources.replicated_disk.content import Metadata, choose_resync
 from quorate.resources.replicated_disk.manifest import Settings

@@ -7,10 +7,10 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Final
 from urllib.parse import quote
 
-from quorate.model.amounts import format_amount, parse_amount
 from quorate.model.base import LocalValue, replace
 from quorate.model.problems import Problem, error, quoted
-from quorate.model.secret_rule import is_secret_name
+from quorate.model.security.secret_rule import is_secret_name
+from quorate.model.text.amounts import format_amount, parse_amount
 from quorate.schema.fencing import FenceChange, FenceDeviceView, NewFenceDevice
 from quorate.schema.users import PasswordRequest
 from quorate.web.pages.alerts import STORED_SECRET_HINT

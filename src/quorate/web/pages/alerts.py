@@ -6,8 +6,8 @@ import shlex
 from collections.abc import Collection, Iterable, Iterator
 from typing import Final
 
-from quorate.model.alerts import AlertMode, AlertSeverity
 from quorate.model.base import LocalValue, replace
+from quorate.model.monitoring.alerts import AlertMode, AlertSeverity
 from quorate.output.alerts import deliveries_text, target_of
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.alerts import AlertList, AlertReceiverChange, AlertReceiverView, AlertView, NewAlertReceiver

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import LocalValue
-from quorate.model.formatting import capitalized, pluralize, readable
+from quorate.model.text.formatting import capitalized, pluralize, readable
 from quorate.output.availability import downtime_text, duration_text, uptime_text
 from quorate.schema.availability import AvailabilityList, GroupAvailabilityView
 from quorate.web.pages.pagination import MAX_ROWS

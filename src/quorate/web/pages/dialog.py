@@ -7,12 +7,12 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 from urllib.parse import quote, urlencode
 
-from quorate.model.amounts import format_amount
 from quorate.model.base import LocalValue, Value, replace
-from quorate.model.formatting import pluralize
-from quorate.model.history import PastChangeView
+from quorate.model.history.changes import PastChangeView
 from quorate.model.problems import Problem
 from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.text.amounts import format_amount
+from quorate.model.text.formatting import pluralize
 from quorate.output.actions import ACTIONS, OVERRIDE, Action, Kind, action_path, command_line
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.changes import ChangeRequest, SeveralChanges

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.drills import ACTIVE, DrillKind, DrillState
-from quorate.model.formatting import capitalized, pluralize, seconds
+from quorate.model.cluster.drills import ACTIVE, DrillKind, DrillState
+from quorate.model.text.formatting import capitalized, pluralize, seconds
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.drills import DrillList, DrillView
 from quorate.web.pages.dialog import Dialog, Field, Form

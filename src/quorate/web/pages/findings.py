@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from quorate.model.base import LocalValue
-from quorate.model.formatting import capitalized, join_names
+from quorate.model.text.formatting import capitalized, join_names
 from quorate.schema.can_run import CanRunResponse, CheckView
 
 

@@ -6,8 +6,8 @@ import math
 from collections.abc import Iterable
 
 from quorate.model.base import LocalValue
-from quorate.model.formatting import readable
-from quorate.model.incident import IncidentEntry, IncidentNote, PhaseDurations
+from quorate.model.monitoring.incident import IncidentEntry, IncidentNote, PhaseDurations
+from quorate.model.text.formatting import readable
 from quorate.output.changes import ChangeLine, change_line, incident_line
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.output.incidents import headline, outcome

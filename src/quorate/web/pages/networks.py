@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.formatting import join_names, pluralize, readable
+from quorate.model.text.formatting import join_names, pluralize, readable
 from quorate.output.cluster_summary import ClusterSummary
 from quorate.schema.networks import PathMatrix, PathView
 from quorate.schema.objects import NetworkView

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.formatting import pluralize
+from quorate.model.text.formatting import pluralize
 from quorate.output.badges import Badge, group_badge, node_badge
 from quorate.output.changes import ChangeLine, latest_lines
 from quorate.output.cluster_summary import ClusterSummary, node_losses

@@ -7,8 +7,8 @@ from collections.abc import Set as AbstractSet
 from typing import Final
 
 from quorate.model.base import LocalValue, replace
-from quorate.model.formatting import capitalized, join_names, pluralize
 from quorate.model.problems import Problem, Severity
+from quorate.model.text.formatting import capitalized, join_names, pluralize
 from quorate.output.badges import group_badge, node_badge
 from quorate.output.changes import ChangeLine, latest_lines, taken_offline_text
 from quorate.output.cluster_summary import (

@@ -7,8 +7,8 @@ from collections.abc import Collection, Iterable
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.formatting import capitalized, join_names
 from quorate.model.problems import Problem
+from quorate.model.text.formatting import capitalized, join_names
 from quorate.output.badges import node_badge, resource_badge
 from quorate.output.cluster_summary import (
     ClusterSummary,

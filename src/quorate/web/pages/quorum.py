@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from quorate.model.base import LocalValue
-from quorate.model.formatting import join_names
+from quorate.model.text.formatting import join_names
 from quorate.schema.quorum import LossResponse, QuorumView, VoterView
 from quorate.web.pages.quorum_choices import quorum_choices
 

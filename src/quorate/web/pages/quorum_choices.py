@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.model.formatting import pluralize
 from quorate.model.quorum.configuration import QuorumModel, StorageKind
+from quorate.model.text.formatting import pluralize
 from quorate.web.pages.dialog import Dialog, Field
 
 

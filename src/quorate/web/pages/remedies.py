@@ -13,8 +13,8 @@ from urllib.parse import quote, urlencode
 
 from quorate.model.base import LocalValue
 from quorate.model.common_properties import RESOURCE_PROPERTIES, find_common
-from quorate.model.formatting import capitalized
 from quorate.model.resources.names import full_name
+from quorate.model.text.formatting import capitalized
 from quorate.output.actions import ACTIONS, Kind
 from quorate.schema.explanations import CandidateView, GroupExplanation
 from quorate.schema.objects import ReasonView

@@ -7,13 +7,13 @@ import shlex
 from collections.abc import Iterable, Mapping
 from typing import Final
 
-from quorate.model.amounts import format_amount
 from quorate.model.base import LocalValue
 from quorate.model.common_properties import CLASSES, find_common
-from quorate.model.formatting import capitalized, readable
-from quorate.model.history import ObjectChange
+from quorate.model.history.changes import ObjectChange
 from quorate.model.resources.node_values import AT, node_of, property_of
 from quorate.model.resources.properties import PropertyDefinition, PropertyValue, with_unit
+from quorate.model.text.amounts import format_amount
+from quorate.model.text.formatting import capitalized, readable
 from quorate.output.property_value import split_list, value_text
 from quorate.schema.properties import PropertyView
 

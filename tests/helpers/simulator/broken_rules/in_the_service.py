@@ -21,7 +21,7 @@ from quorate.core.authority.timings import LeaseTimes
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
 from quorate.model.base import replace as changed
-from quorate.model.membership import CoordinatorRecord, MemberRecord
+from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.quorum.member_log import MemberLog
 from quorate.model.records import CommitResult, KeyValue, Position, StoreSnapshot
 from quorate.model.resources.workload import NO_FLAGS, GroupSpec, ResourceFlags, ResourceState

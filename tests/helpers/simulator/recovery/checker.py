@@ -20,7 +20,7 @@ from quorate.core.alerts.cluster_alerts import START_HOLD_S, AlertTracker
 from quorate.core.authority.suspicion_delay import MAX_SUSPICION_DELAY_S
 from quorate.core.fencing.watchdog_proof import watchdog_timeout_s
 from quorate.core.view.cluster_view import ClusterView
-from quorate.model.alerts import Alert
+from quorate.model.monitoring.alerts import Alert
 from quorate.schema.groups import MoveRequest
 from quorate.schema.nodes import ConfirmOffRequest
 from simulator.checkers import Violation

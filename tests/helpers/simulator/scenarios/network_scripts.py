@@ -9,7 +9,7 @@ from collections.abc import Iterable
 
 from quorate.model import keys
 from quorate.model.base import decode
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 from simulator.world import World
 
 WHOLE_SCENARIO_S = 1000.0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from quorate.model import keys
 from quorate.model.base import decode, encode, replace
-from quorate.model.nodes import ClusterSpec
+from quorate.model.cluster.nodes import ClusterSpec
 from quorate.model.records import Put
 from quorate.model.resources.workload import GroupIntent, Move
 from simulator.machine import ProcessName

@@ -6,7 +6,7 @@ from quorate.control.execution.change import ChangeContext
 from quorate.control.nodes.confirm_off import confirm_off
 from quorate.model import keys
 from quorate.model.base import decode
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.problems import Refused
 from quorate.schema.nodes import ConfirmOffRequest
 from simulator.broken_rules.rules import BrokenRule

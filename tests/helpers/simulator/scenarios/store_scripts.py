@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from quorate.model import keys
 from quorate.model.base import decode
-from quorate.model.membership import MemberRecord
+from quorate.model.cluster.membership import MemberRecord
 from quorate.model.records import Put, Write
 from simulator.scenarios.scripts import coordinator, cut, deaf_channel, isolate
 from simulator.world import World

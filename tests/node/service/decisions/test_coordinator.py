@@ -11,7 +11,7 @@ from quorate.control.execution import change
 from quorate.control.groups.group import start_group
 from quorate.core.authority.step_context import CommitRequest
 from quorate.model import keys
-from quorate.model.membership import FormingRecord
+from quorate.model.cluster.membership import FormingRecord
 from quorate.model.records import Position, Put, WatchEvent
 from quorate.node.service.decisions.coordinator import Coordinator
 

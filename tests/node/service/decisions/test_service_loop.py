@@ -18,10 +18,10 @@ from quorate.core.group_run import BringOnline, UpdateSpec
 from quorate.core.replication.replica import Open
 from quorate.model import keys
 from quorate.model.base import decode, encode
-from quorate.model.maintenance import ResourceMaintenance
-from quorate.model.membership import CoordinatorRecord, MemberRecord
-from quorate.model.nodes import NodeIntent, NodeSpec
+from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
+from quorate.model.cluster.nodes import NodeIntent, NodeSpec
 from quorate.model.records import Absent, CommitResult, KeyValue, Position, Put, Unchanged, WatchEvent
+from quorate.model.resources.maintenance import ResourceMaintenance
 from quorate.model.resources.units import UnitsStatus, UnitState
 from quorate.model.resources.workload import (
     Assignment,

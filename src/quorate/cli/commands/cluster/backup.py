@@ -13,7 +13,7 @@ import click
 from quorate.cli.secret_files import key_of_backup, pass_phrase_options
 from quorate.cli.session import Session, local, not_empty, print_problem, reads, refuse_options
 from quorate.cli.terminal import print_page, say
-from quorate.model.formatting import pluralize
+from quorate.model.text.formatting import pluralize
 
 if TYPE_CHECKING:
     from quorate.control.backup.store_snapshot import SnapshotView

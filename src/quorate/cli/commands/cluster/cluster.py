@@ -25,7 +25,7 @@ from quorate.cli.session import (
 )
 from quorate.cli.stop_result import finish_after, node_ended
 from quorate.cli.terminal import say
-from quorate.model.formatting import pluralize
+from quorate.model.text.formatting import pluralize
 
 if TYPE_CHECKING:
     from quorate.schema.changes import ChangeResponse

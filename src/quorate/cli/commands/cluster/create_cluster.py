@@ -13,7 +13,7 @@ from quorate.cli.questions import ask
 from quorate.cli.session import Session, local, not_empty, parse_pairs, print_problem, refuse_options
 from quorate.cli.terminal import say, say_json
 from quorate.core.authority.timings import PROFILES
-from quorate.model.formatting import pluralize
+from quorate.model.text.formatting import pluralize
 from quorate.runtime.own_programs import start_command
 from quorate.runtime.process_setup import callers_environment
 

@@ -66,7 +66,7 @@ def create(
       quorate cluster fault-domain create north
       quorate cluster fault-domain create rack4 --in north
     """
-    from quorate.model.fault_domains import FaultDomainKind
+    from quorate.model.cluster.fault_domains import FaultDomainKind
     from quorate.schema.fault_domains import NewFaultDomain
 
     new = NewFaultDomain(

@@ -13,7 +13,7 @@ from quorate.cli.exit_statuses import Exit
 from quorate.cli.secret_files import key_of_backup, pass_phrase_options
 from quorate.cli.session import Session, parse_pairs, print_problem, reads
 from quorate.cli.terminal import say
-from quorate.model.formatting import pluralize
+from quorate.model.text.formatting import pluralize
 
 if TYPE_CHECKING:
     from quorate.model.backup.archive import Backup

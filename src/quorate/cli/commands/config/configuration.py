@@ -24,10 +24,10 @@ from quorate.cli.session import (
     required,
 )
 from quorate.cli.terminal import print_page, say, write_file_text
-from quorate.model.formatting import pluralize
+from quorate.model.text.formatting import pluralize
 
 if TYPE_CHECKING:
-    from quorate.model.history import ObjectChange
+    from quorate.model.history.changes import ObjectChange
 
 ANSWER_TIMEOUT_S = 120.0
 """The longest wait for the answer, in seconds. Agents check the properties of new resources, one after the other."""

@@ -8,10 +8,10 @@ import click
 
 from quorate.cli.session import Session, changes, not_empty, print_problem, reads
 from quorate.cli.terminal import print_page, say
-from quorate.model.formatting import pluralize, readable, seconds
+from quorate.model.text.formatting import pluralize, readable, seconds
 
 if TYPE_CHECKING:
-    from quorate.model.history import PastChangeView
+    from quorate.model.history.changes import PastChangeView
     from quorate.output.page import Section
     from quorate.schema.history import PastChange
 
@@ -84,7 +84,7 @@ def show(session: Session, change: str) -> None:
     Example:
       quorate history show 1742
     """
-    from quorate.model.history import PastChangeView
+    from quorate.model.history.changes import PastChangeView
 
     found = session.fetch(PastChangeView, "history", change)
     if session.as_json:
@@ -134,7 +134,7 @@ def diff(session: Session, since: str, until: str, about: str) -> None:
     Example:
       quorate history diff 1700 1742 --object web
     """
-    from quorate.model.history import Difference
+    from quorate.model.history.changes import Difference
 
     query = {"since": since, "until": until, "object": about}
     found = session.fetch(Difference, "history", "diff", query=query)
@@ -172,7 +172,7 @@ def revert(session: Session, change: str, force: bool) -> None:
     Example:
       quorate history revert 1742 --reason "wrong address"
     """
-    from quorate.model.history import RevertRequest
+    from quorate.model.history.changes import RevertRequest
 
     changed = session.change("POST", "history", change, "revert", body=RevertRequest(force=force))
     session.finish(changed, "change reverted")

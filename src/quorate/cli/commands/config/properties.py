@@ -9,10 +9,10 @@ import click
 
 from quorate.cli.property_values import parse_properties
 from quorate.cli.session import Session, changes, ignore_agent, reads
-from quorate.model.amounts import format_amount
 from quorate.model.common_properties import CLASSES, find_common
 from quorate.model.resources.properties import with_unit
 from quorate.model.resources.resource_type import NEVER_MS
+from quorate.model.text.amounts import format_amount
 from quorate.output.page import Page, Section, Table
 from quorate.output.property_value import value_text
 

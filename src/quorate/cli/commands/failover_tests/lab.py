@@ -27,7 +27,7 @@ from quorate.lab.plan import (
 )
 from quorate.lab.privileges import can_use_namespaces
 from quorate.lab.qemu import DEFAULT_SLOWDOWN
-from quorate.model.formatting import pluralize
+from quorate.model.text.formatting import pluralize
 
 F = TypeVar("F", bound=Callable[..., object])
 _NETWORK = click.Choice([network.name for network in (*NETWORKS, *STORAGE_NETWORKS)])

@@ -248,7 +248,7 @@ def check(session: Session, name: str) -> None:
 def _parameters(given: tuple[str, ...]) -> dict[str, str]:
     """Return the values of the options --set. Raise Refused if one of them looks like a secret."""
     from quorate.model.problems import Refused, error
-    from quorate.model.secret_rule import is_secret_name
+    from quorate.model.security.secret_rule import is_secret_name
 
     found = parse_pairs("--set", given)
     if secrets := [name for name, value in found.items() if value and is_secret_name(name)]:

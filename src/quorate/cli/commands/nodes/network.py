@@ -7,7 +7,7 @@ import click
 from quorate.cli.noun import Noun
 from quorate.cli.property_values import change_properties
 from quorate.cli.session import Session, changes, chosen_flag, reads, refuse_options
-from quorate.model.topology import ROLES
+from quorate.model.cluster.topology import ROLES
 
 
 @click.group(cls=Noun)

@@ -18,7 +18,7 @@ from quorate.model.messages.message import with_kind
 from quorate.runtime.own_programs import python_module, start_command
 
 if TYPE_CHECKING:
-    from quorate.model.enrolment import EnrolmentRequest, EnrolmentResponse
+    from quorate.model.cluster.enrolment import EnrolmentRequest, EnrolmentResponse
     from quorate.wire.join_token import JoinToken
 
 

@@ -17,7 +17,7 @@ from quorate.cli.exit_statuses import Exit
 from quorate.cli.other_machines import Ssh, answer_words, host_names, measure, say_step, ssh_options, storage_options
 from quorate.cli.session import Session, not_empty, reads, refuse_options
 from quorate.cli.terminal import say, write_file_text
-from quorate.model.formatting import pluralize
+from quorate.model.text.formatting import pluralize
 from quorate.runtime.own_programs import python_module
 
 if TYPE_CHECKING:

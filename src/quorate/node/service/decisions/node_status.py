@@ -15,11 +15,11 @@ from quorate.core.network.paths import PathState
 from quorate.core.view.cluster_view import ClusterView
 from quorate.model import keys
 from quorate.model.base import Value, encode
-from quorate.model.lapses import LapsesStatus
-from quorate.model.membership import WatchdogStatus
+from quorate.model.cluster.lapses import LapsesStatus
+from quorate.model.cluster.membership import WatchdogStatus
+from quorate.model.cluster.topology import PathsStatus
+from quorate.model.cluster.versions import Software
 from quorate.model.records import Guard, Put, Unchanged, guard
-from quorate.model.topology import PathsStatus
-from quorate.model.versions import Software
 
 
 def report_software(view: ClusterView, node: int, ours: Software) -> CommitRequest | None:

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
-from quorate.model.amounts import format_size
+from quorate.model.text.amounts import format_size
 from quorate.sdk.resource_type import ResourceFailed
 
 MAX_RESERVE_BYTES: Final = 1 << 30

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final, Literal
 
 from quorate.model.base import Value
-from quorate.model.formatting import printable_text
+from quorate.model.text.formatting import printable_text
 from quorate.resources.postgresql.backups.adoption import Origin
 from quorate.resources.postgresql.backups.catalog import Catalog
 from quorate.resources.postgresql.backups.record import BackupRecord

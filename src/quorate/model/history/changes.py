@@ -12,7 +12,7 @@ from typing import Any, Final, Literal
 
 from quorate.model.backup.compression import decompress
 from quorate.model.base import Value, decode, encode
-from quorate.model.incident import IncidentOutcome
+from quorate.model.monitoring.incident import IncidentOutcome
 
 PACKED_FROM_BYTES: Final = 16 << 10
 MAX_VALUES_BYTES: Final = 300 << 10

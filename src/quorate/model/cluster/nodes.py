@@ -8,9 +8,9 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.model.base import Value
-from quorate.model.drills import ScheduledDrill
-from quorate.model.maintenance import Maintenance
-from quorate.model.topology import NetworkRole
+from quorate.model.cluster.drills import ScheduledDrill
+from quorate.model.cluster.topology import NetworkRole
+from quorate.model.resources.maintenance import Maintenance
 
 
 class NodeSpec(Value, frozen=True, kw_only=True):

@@ -10,9 +10,9 @@ import ipaddress
 import re
 from typing import Final, Literal
 
-from quorate.model.amounts import parse_amount
 from quorate.model.base import LocalValue, Value
 from quorate.model.resources.health_check import HealthCheck, parse_health_check
+from quorate.model.text.amounts import parse_amount
 
 RANGES: Final = {
     "interval_ms": (100, 3_600_000),

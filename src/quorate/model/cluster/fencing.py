@@ -9,7 +9,7 @@ import re
 from typing import Final, Literal
 
 from quorate.model.base import Value
-from quorate.model.secret import Secret
+from quorate.model.security.secret import Secret
 
 FenceAction = Literal["off", "reboot"]
 RANGES: Final = {"level": (1, 9), "delay_ms": (0, 60_000), "retries": (0, 10), "timeout_s": (1, 600)}

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Final, Literal
 
 from quorate.model.base import Value
-from quorate.model.secret import Secret
+from quorate.model.security.secret import Secret
 
 AlertMode = Literal["mail", "webhook", "command"]
 AlertSeverity = Literal["error", "warning"]

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.model.base import Value
-from quorate.model.users import RoleName
+from quorate.model.security.users import RoleName
 
 SESSION_TTL_S: Final = 12 * 3600.0
 """Maximum lifetime of a session."""

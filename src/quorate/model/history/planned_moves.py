@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from quorate.model.base import Value
-from quorate.model.incident import IncidentOutcome
+from quorate.model.monitoring.incident import IncidentOutcome
 
 
 class MovedGroup(Value, frozen=True, kw_only=True):

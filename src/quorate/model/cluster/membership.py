@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Literal
 
 from quorate.model.base import Value
-from quorate.model.versions import Software
+from quorate.model.cluster.versions import Software
 
 MemberState = Literal["up", "down"]
 AttestationKind = Literal["fenced", "confirmed"]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.model.base import Value
-from quorate.model.secret import Secret
+from quorate.model.security.secret import Secret
 
 BINDING: Final = "cluster/certificate"
 """Associated data for encrypting the private key, so that it cannot be decrypted for another purpose."""

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.model.base import Value
-from quorate.model.etcd_versions import EtcdReport
+from quorate.model.quorum.etcd_versions import EtcdReport
 
 VERSION: Final = "1.1.0"
 RELEASE: Final = 4

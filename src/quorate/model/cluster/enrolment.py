@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import Final, Literal
 
 from quorate.model.base import Value
-from quorate.model.nodes import ClusterSpec, NodeSpec
-from quorate.model.shared_keys import NodeKeys
+from quorate.model.cluster.nodes import ClusterSpec, NodeSpec
+from quorate.model.security.shared_keys import NodeKeys
 
 ADD_EVICT_DELAY: Final = "add_evict_delay"
 """Error code for a join soon after an eviction. It is temporary, so the joining machine waits and retries."""

@@ -1,0 +1,1 @@
+"""Values for the cluster and its nodes: membership, networks, fencing, checks and drills."""

@@ -1,0 +1,1 @@
+"""Values for the history of changes."""

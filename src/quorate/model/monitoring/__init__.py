@@ -1,0 +1,1 @@
+"""Values for incidents, alerts and availability."""

@@ -1,0 +1,1 @@
+"""Values for users, sessions, secrets, keys and certificates."""

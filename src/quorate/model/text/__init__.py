@@ -1,0 +1,1 @@
+"""Parse and format values for people, and limit the rate of log lines."""
