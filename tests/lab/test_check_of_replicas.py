@@ -20,7 +20,7 @@ from quorate.lab.plan import default_directory
 from quorate.lab.scenario import PROGRAM
 from quorate.lab.type_check.replicas import check_replicas
 from quorate.resources.loading.custom_types import load_from
-from quorate.resources.postgresql.manifest import MANIFEST
+from quorate.resources.postgresql.config.manifest import MANIFEST
 
 pytestmark = [pytest.mark.root, pytest.mark.soak, pytest.mark.timeout(600), pytest.mark.needs("postgresql")]
 

@@ -39,9 +39,9 @@ from servers.postgresql_programs import PROGRAMS, VERSION
 from quorate.cli.property_values import parse_properties
 from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
-from quorate.resources.postgresql.manifest import MANIFEST
-from quorate.resources.postgresql.positions import format_lsn, parse_lsn
-from quorate.resources.postgresql.session import QueryFailed
+from quorate.resources.postgresql.config.manifest import MANIFEST
+from quorate.resources.postgresql.server.positions import format_lsn, parse_lsn
+from quorate.resources.postgresql.server.session import QueryFailed
 from quorate.sdk.memory import MemoryContext
 from quorate.sdk.replicated_type import Promotion
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, CannotComeOnlineHere, ResourceFailed, ResourceProblem

@@ -29,10 +29,11 @@ from servers.postgresql_programs import PROGRAMS, programs_of
 
 from quorate.model.resources.properties import PropertyValue
 from quorate.model.resources.replication import Lag
-from quorate.resources.postgresql import lag, rebuild, reconfiguration, slots
-from quorate.resources.postgresql.disk_check import CHECK_SCRIPT
+from quorate.resources.postgresql import reconfiguration
+from quorate.resources.postgresql.replication import lag, rebuild, slots
 from quorate.resources.postgresql.resource import Postgresql
-from quorate.resources.postgresql.server import DEFAULT_SOCKET_DIRECTORY
+from quorate.resources.postgresql.server.disk_check import CHECK_SCRIPT
+from quorate.resources.postgresql.server.postmaster import DEFAULT_SOCKET_DIRECTORY
 from quorate.sdk.replicated_type import Promotion
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 

@@ -21,9 +21,10 @@ from real_nodes.postgresql_replicas import (
 )
 
 from quorate.resource_host.lifecycle import phases, state_machine
-from quorate.resources.postgresql import lag, server
-from quorate.resources.postgresql.crash import find_crash, parse_crash
-from quorate.resources.postgresql.positions import WalStatus, parse_primary_state
+from quorate.resources.postgresql.replication import lag
+from quorate.resources.postgresql.server import postmaster
+from quorate.resources.postgresql.server.crash import find_crash, parse_crash
+from quorate.resources.postgresql.server.positions import WalStatus, parse_primary_state
 from quorate.sdk.memory import MemoryContext
 from quorate.sdk.replicated_type import ReplicaPosition
 from quorate.sdk.resource_type import ResourceFailed
@@ -124,7 +125,7 @@ async def test_sealed_replica_that_cannot_reach_its_new_primary_is_stalled(
 async def test_killed_query_is_named_and_does_not_count_against_the_node(
     replicas: Replicas, victim: str, kind: str, collects: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(server, "OOM_SCORE_ADJ", 300)  # in a container, root may not be able to lower it
+    monkeypatch.setattr(postmaster, "OOM_SCORE_ADJ", 300)  # in a container, root may not be able to lower it
     allow_alter_system(replicas)
     await replicas[1].create()
     await replicas.promote(1, 1)

@@ -26,10 +26,10 @@ from real_nodes.postgresql_replicas import (
 from servers.postgresql_programs import PROGRAMS, VERSION
 
 from quorate.model.resources.properties import check_value
-from quorate.resources.postgresql.manifest import MANIFEST
+from quorate.resources.postgresql.config.manifest import MANIFEST
+from quorate.resources.postgresql.replication.sync_standbys import caught_up_standbys
 from quorate.resources.postgresql.resource import Postgresql
-from quorate.resources.postgresql.session import QueryRefused
-from quorate.resources.postgresql.sync_standbys import caught_up_standbys
+from quorate.resources.postgresql.server.session import QueryRefused
 from quorate.resources.redis import manifest as redis
 from quorate.sdk.replicated_type import Promotion, ReplicaPosition
 from quorate.sdk.resource_type import CannotComeOnlineHere

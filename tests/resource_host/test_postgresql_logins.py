@@ -32,11 +32,11 @@ from real_nodes.postgresql_replicas import (
 )
 
 from quorate.adapters import pki
-from quorate.resources.postgresql.configuration import ReplicationConfig, replication_values
-from quorate.resources.postgresql.directories import RUN_DIRECTORY
-from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.session import QueryFailed, Session
-from quorate.resources.postgresql.tls import HBA_METHODS, AuthMethod, Login
+from quorate.resources.postgresql.config.configuration import ReplicationConfig, replication_values
+from quorate.resources.postgresql.config.manifest import Settings
+from quorate.resources.postgresql.config.tls import HBA_METHODS, AuthMethod, Login
+from quorate.resources.postgresql.server.directories import RUN_DIRECTORY
+from quorate.resources.postgresql.server.session import QueryFailed, Session
 from quorate.sdk.replicated_type import Replica
 
 pytestmark = [pytest.mark.root, pytest.mark.needs("postgresql")]

@@ -26,9 +26,9 @@ from quorate.resources.postgresql.backups.catalog import parse_catalog, parse_hi
 from quorate.resources.postgresql.backups.maintenance import due_backup_type
 from quorate.resources.postgresql.backups.record import BackupRecord
 from quorate.resources.postgresql.backups.writer import Writer, last_timeline, repository_access
-from quorate.resources.postgresql.directories import Directories
-from quorate.resources.postgresql.server import Server
-from quorate.resources.postgresql.session import Row
+from quorate.resources.postgresql.server.directories import Directories
+from quorate.resources.postgresql.server.postmaster import Server
+from quorate.resources.postgresql.server.session import Row
 from quorate.runtime.overriding import override
 from quorate.runtime.shell_scripts import ShellScript
 from quorate.sdk.facilities import CallEnd, Program, Sandbox

@@ -10,7 +10,7 @@ from servers.postgresql_programs import DEFAULTS
 
 from quorate.model.base import replace
 from quorate.resources.packages import install_hint
-from quorate.resources.postgresql.binaries import NoBinaries, find_bindir
+from quorate.resources.postgresql.config.binaries import NoBinaries, find_bindir
 
 SOURCE = Path(__file__).parents[2] / "src"
 

@@ -27,7 +27,7 @@ from quorate.model.problems import Refused
 from quorate.model.resources.properties import PropertyValue
 from quorate.node.config.paths import FilePaths
 from quorate.node.config.retired_state import archive_state
-from quorate.resources.postgresql import directories
+from quorate.resources.postgresql.server import directories
 from quorate.resources.redis import access
 from quorate.resources.redis.resource import Redis
 from quorate.resources.redis.state import RedisState, infer_lost_state

@@ -24,7 +24,7 @@ from quorate.resources import (
 )
 from quorate.resources.generic_application import GenericApplication
 from quorate.resources.ip_address import IpAddress
-from quorate.resources.postgresql import manifest as postgresql
+from quorate.resources.postgresql.config import manifest as postgresql
 from quorate.resources.redis import manifest as redis
 from quorate.resources.storage import nfs_share, samba_share
 from quorate.runtime.overriding import override

@@ -37,7 +37,7 @@ HOMES = {
         "node.config.settings",
     ],
     "obstore": ["adapters.quorum_storage.object_bucket", "adapters.quorum_storage.object_client"],
-    "psycopg": ["resources.postgresql.session"],
+    "psycopg": ["resources.postgresql.server.session"],
     "prometheus_client": ["api.metrics", "control.queries.cluster_metrics", "control.queries.node_metrics"],
     "rich": ["output.render"],
     "textual": ["cli.top.*"],

@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Final, TextIO
 
 from quorate.model.base import LocalValue
-from quorate.resources.postgresql.session import QueryFailed, Session
+from quorate.resources.postgresql.server.session import QueryFailed, Session
 from quorate.runtime.clock import boot_time_s
 
 CLIENTS: Final = 4

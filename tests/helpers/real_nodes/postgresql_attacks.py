@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 
 from real_nodes.postgresql_replicas import PORT, ask
 
-from quorate.resources.postgresql.server import SSL_REQUEST
+from quorate.resources.postgresql.server.postmaster import SSL_REQUEST
 
 Reader = asyncio.StreamReader
 Writer = asyncio.StreamWriter

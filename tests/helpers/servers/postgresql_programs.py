@@ -11,8 +11,8 @@ from typing import Final
 
 import msgspec
 
-from quorate.resources.postgresql.binaries import NoBinaries, _version_in, find_bindir
-from quorate.resources.postgresql.manifest import MANIFEST, Settings
+from quorate.resources.postgresql.config.binaries import NoBinaries, _version_in, find_bindir
+from quorate.resources.postgresql.config.manifest import MANIFEST, Settings
 
 DEFAULTS: Final = msgspec.convert({one.name: one.default for one in MANIFEST.properties}, Settings)
 INSTALLER: Final = Path(__file__).parents[3] / "packaging/postgresql.py"

@@ -15,8 +15,8 @@ from real_nodes.made_labs import sync_disk
 from quorate.lab import backends
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.plan import DIRECTORY_ENVIRONMENT
-from quorate.resources.postgresql import server as postgresql
-from quorate.resources.postgresql import stale_data
+from quorate.resources.postgresql.replication import stale_data
+from quorate.resources.postgresql.server import postmaster as postgresql
 from quorate.resources.redis import server as redis
 from quorate.resources.server_processes import REDIS_IDENTITY
 

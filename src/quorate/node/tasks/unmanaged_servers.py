@@ -26,7 +26,7 @@ from quorate.node.log import log
 from quorate.node.tasks.reports import Waker, write_status
 from quorate.node.tasks.server_search import ServerSearch
 from quorate.ports.store import StoreError
-from quorate.resources.postgresql.manifest import MANIFEST as POSTGRESQL
+from quorate.resources.postgresql.config.manifest import MANIFEST as POSTGRESQL
 from quorate.resources.redis.manifest import MANIFEST as REDIS
 from quorate.resources.server_processes import FINDERS, FoundServer, ServerKey
 from quorate.runtime.clock import boot_time_s

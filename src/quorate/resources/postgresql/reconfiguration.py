@@ -12,12 +12,12 @@ from typing import Final
 
 from quorate.files.paths import locate_file, write_file
 from quorate.model.base import CorruptData, Value, decode, encode, replace
-from quorate.resources.postgresql.directories import Directories
-from quorate.resources.postgresql.live_config import LiveConfig
-from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.server import Server
-from quorate.resources.postgresql.statements import PENDING_RESTART
-from quorate.resources.postgresql.tls import RESTART_SETTINGS
+from quorate.resources.postgresql.config.manifest import Settings
+from quorate.resources.postgresql.config.tls import RESTART_SETTINGS
+from quorate.resources.postgresql.replication.live_config import LiveConfig
+from quorate.resources.postgresql.server.directories import Directories
+from quorate.resources.postgresql.server.postmaster import Server
+from quorate.resources.postgresql.server.statements import PENDING_RESTART
 from quorate.resources.postgresql.validation import dry_run_command, parse_dry_run, static_errors
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding

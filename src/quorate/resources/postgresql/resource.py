@@ -23,28 +23,28 @@ from quorate.model.resources.node_check import NodeCheck
 from quorate.model.resources.replication import ReplicaDetails
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.long_steps import report_waiting, wait_with_progress
-from quorate.resources.postgresql import statements
 from quorate.resources.postgresql.backups.backups import Backups
-from quorate.resources.postgresql.binaries import NoBinaries, find_bindir
-from quorate.resources.postgresql.crash import find_crash
-from quorate.resources.postgresql.directories import Directories, data_version
-from quorate.resources.postgresql.disk_check import DiskCheck
-from quorate.resources.postgresql.full_disk import FullDiskPolicy
-from quorate.resources.postgresql.history import HistoryArchiver, history_file_name
-from quorate.resources.postgresql.initdb import create_database
-from quorate.resources.postgresql.lag import StallDetector
-from quorate.resources.postgresql.live_config import LiveConfig
-from quorate.resources.postgresql.logins import Logins
-from quorate.resources.postgresql.manifest import MANIFEST, Settings
-from quorate.resources.postgresql.rebuild import Rebuilder
+from quorate.resources.postgresql.config.binaries import NoBinaries, find_bindir
+from quorate.resources.postgresql.config.manifest import MANIFEST, Settings
 from quorate.resources.postgresql.reconfiguration import Reconfigurer
-from quorate.resources.postgresql.server import REPLICATION_CONNECTION, STANDBY_MARKER, Server, server_ports
-from quorate.resources.postgresql.session import QueryFailed
-from quorate.resources.postgresql.slots import Slots
-from quorate.resources.postgresql.stale_data import check_recovered, stale_data_error
-from quorate.resources.postgresql.sync_standbys import SyncStandbys
+from quorate.resources.postgresql.replication.history import HistoryArchiver, history_file_name
+from quorate.resources.postgresql.replication.initdb import create_database
+from quorate.resources.postgresql.replication.lag import StallDetector
+from quorate.resources.postgresql.replication.live_config import LiveConfig
+from quorate.resources.postgresql.replication.logins import Logins
+from quorate.resources.postgresql.replication.rebuild import Rebuilder
+from quorate.resources.postgresql.replication.slots import Slots
+from quorate.resources.postgresql.replication.stale_data import check_recovered, stale_data_error
+from quorate.resources.postgresql.replication.sync_standbys import SyncStandbys
+from quorate.resources.postgresql.server import statements
+from quorate.resources.postgresql.server.crash import find_crash
+from quorate.resources.postgresql.server.directories import Directories, data_version
+from quorate.resources.postgresql.server.disk_check import DiskCheck
+from quorate.resources.postgresql.server.full_disk import FullDiskPolicy
+from quorate.resources.postgresql.server.postmaster import REPLICATION_CONNECTION, STANDBY_MARKER, Server, server_ports
+from quorate.resources.postgresql.server.session import QueryFailed
+from quorate.resources.postgresql.server.wal_end import WalInspector
 from quorate.resources.postgresql.validation import check_values
-from quorate.resources.postgresql.wal_end import WalInspector
 from quorate.resources.program_checks import check_program
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.overriding import override

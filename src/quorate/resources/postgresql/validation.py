@@ -15,9 +15,9 @@ from typing import Final
 from quorate.model.resources.node_check import VALUES_WORK, NodeCheck
 from quorate.model.text.amounts import format_size
 from quorate.resources.postgresql.backups.option_checks import check_options, check_schedules
-from quorate.resources.postgresql.configuration import setting_lines
-from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.tls import custom_tls_files
+from quorate.resources.postgresql.config.configuration import setting_lines
+from quorate.resources.postgresql.config.manifest import Settings
+from quorate.resources.postgresql.config.tls import custom_tls_files
 from quorate.runtime.child_programs import ChildProgram
 from quorate.runtime.shell_scripts import read_script, shell_command
 

@@ -250,7 +250,7 @@ def _say_next(session: Session, name: str, front: str, address: str, *, is_start
 def _login_command(database: ResourceView) -> str:
     """Return the command with which root becomes the administrator of a PostgreSQL database, who has no password."""
     from quorate.model.resources.resource_type import complete_properties
-    from quorate.resources.postgresql.manifest import MANIFEST
+    from quorate.resources.postgresql.config.manifest import MANIFEST
 
     values = complete_properties(MANIFEST, database.properties)
     return f"sudo -u {values['user']} psql -p {values['port']} postgres"

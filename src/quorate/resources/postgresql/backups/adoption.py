@@ -12,10 +12,10 @@ from quorate.files.mounts import mount_of
 from quorate.files.paths import fsync_directory, locate_file, read_head
 from quorate.model.base import CorruptData, Value, decode, encode, replace
 from quorate.model.resources.database_jobs import FoundData
-from quorate.resources.postgresql.binaries import NoBinaries, find_bindir
-from quorate.resources.postgresql.directories import DISK_TIMEOUT_S, INCOMPLETE_SUFFIX, Directories, data_version
-from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.server import STANDBY_MARKER, Server
+from quorate.resources.postgresql.config.binaries import NoBinaries, find_bindir
+from quorate.resources.postgresql.config.manifest import Settings
+from quorate.resources.postgresql.server.directories import DISK_TIMEOUT_S, INCOMPLETE_SUFFIX, Directories, data_version
+from quorate.resources.postgresql.server.postmaster import STANDBY_MARKER, Server
 from quorate.resources.server_processes import ServerKey, find_server
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.runtime.shell_scripts import read_script, shell_command

@@ -14,8 +14,8 @@ from quorate.resources.postgresql.backups.catalog import (
     segment_start_lsn,
 )
 from quorate.resources.postgresql.backups.repository import Repository
-from quorate.resources.postgresql.history import earlier_history, history_file_name
-from quorate.resources.postgresql.session import Row
+from quorate.resources.postgresql.replication.history import earlier_history, history_file_name
+from quorate.resources.postgresql.server.session import Row
 from quorate.runtime.shell_scripts import read_script
 from quorate.sdk.resource_type import ResourceFailed
 

@@ -26,11 +26,11 @@ from quorate.resources.postgresql.backups.recovery import format_time
 from quorate.resources.postgresql.backups.repository import Repository
 from quorate.resources.postgresql.backups.restores import Restores
 from quorate.resources.postgresql.backups.standby_check import StandbyCheck
-from quorate.resources.postgresql.directories import Directories
-from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.positions import PrimaryState
-from quorate.resources.postgresql.server import Server
-from quorate.resources.postgresql.session import QueryFailed, Row
+from quorate.resources.postgresql.config.manifest import Settings
+from quorate.resources.postgresql.server.directories import Directories
+from quorate.resources.postgresql.server.positions import PrimaryState
+from quorate.resources.postgresql.server.postmaster import Server
+from quorate.resources.postgresql.server.session import QueryFailed, Row
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.tasks import start_task
 from quorate.sdk.resource_type import Context, Json, ResourceFailed, ResourceProblem

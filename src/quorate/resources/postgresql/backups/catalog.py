@@ -8,7 +8,7 @@ import msgspec
 
 from quorate.model.base import LocalValue
 from quorate.model.resources.database_jobs import DatabaseBackup
-from quorate.resources.postgresql.positions import parse_lsn
+from quorate.resources.postgresql.server.positions import parse_lsn
 from quorate.sdk.resource_type import ResourceFailed
 
 

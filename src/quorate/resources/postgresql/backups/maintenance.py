@@ -31,8 +31,8 @@ from quorate.resources.postgresql.backups.writer import (
     repository_access,
     writer_name,
 )
-from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.session import Row
+from quorate.resources.postgresql.config.manifest import Settings
+from quorate.resources.postgresql.server.session import Row
 from quorate.runtime.clock import running_time_s
 from quorate.sdk.resource_type import Context, ResourceFailed
 

@@ -9,8 +9,8 @@ from typing import Final
 
 from quorate.model.resources.node_check import VALUES_WORK, NodeCheck
 from quorate.resources.job_schedule import schedule_problem
-from quorate.resources.postgresql.backup_properties import PROGRAM_PATH, local_repository, split_options
-from quorate.resources.postgresql.manifest import Settings
+from quorate.resources.postgresql.config.backup_properties import PROGRAM_PATH, local_repository, split_options
+from quorate.resources.postgresql.config.manifest import Settings
 from quorate.runtime.shell_scripts import read_script, shell_command
 
 CHECK_SCRIPT: Final = read_script(__file__, "try-options", PROGRAM_PATH=PROGRAM_PATH)

@@ -16,9 +16,9 @@ from quorate.model.base import LocalValue
 from quorate.model.resources.database_jobs import RestoreTarget
 from quorate.resources.postgresql.backups.catalog import Backup, TimelineHistory, segment_name, segment_start_lsn
 from quorate.resources.postgresql.backups.repository import LONG_TIMEOUT_MS, SESSION_OPTIONS, Repository
-from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.positions import parse_lsn
-from quorate.resources.postgresql.server import STANDBY_MARKER
+from quorate.resources.postgresql.config.manifest import Settings
+from quorate.resources.postgresql.server.positions import parse_lsn
+from quorate.resources.postgresql.server.postmaster import STANDBY_MARKER
 from quorate.runtime.shell_scripts import read_script
 from quorate.sdk.resource_type import ResourceFailed
 

@@ -13,7 +13,6 @@ from typing import Final, Literal
 
 from quorate.model.base import CorruptData, decode
 from quorate.model.resources.database_jobs import NO_BACKUPS
-from quorate.resources.postgresql.backup_properties import ARCHIVE_SCRIPT, PROGRAM_PATH, local_repository, split_options
 from quorate.resources.postgresql.backups.catalog import (
     Catalog,
     Database,
@@ -22,11 +21,17 @@ from quorate.resources.postgresql.backups.catalog import (
     parse_history,
 )
 from quorate.resources.postgresql.backups.writer import WRITER_FILE, Writer
-from quorate.resources.postgresql.configuration import SOCKET_DIRECTORY
-from quorate.resources.postgresql.directories import Directories
-from quorate.resources.postgresql.history import history_file_name
-from quorate.resources.postgresql.managed_settings import LOCAL_SESSION
-from quorate.resources.postgresql.manifest import Settings
+from quorate.resources.postgresql.config.backup_properties import (
+    ARCHIVE_SCRIPT,
+    PROGRAM_PATH,
+    local_repository,
+    split_options,
+)
+from quorate.resources.postgresql.config.configuration import SOCKET_DIRECTORY
+from quorate.resources.postgresql.config.managed_settings import LOCAL_SESSION
+from quorate.resources.postgresql.config.manifest import Settings
+from quorate.resources.postgresql.replication.history import history_file_name
+from quorate.resources.postgresql.server.directories import Directories
 from quorate.runtime.shell_scripts import ShellScript, read_script, shell_command
 from quorate.sdk.facilities import CallEnd, FacilityError, Program
 from quorate.sdk.resource_type import Context, ResourceFailed

@@ -28,11 +28,11 @@ from quorate.resources.postgresql.backups.record import BackupRecord
 from quorate.resources.postgresql.backups.recovery import Recovery
 from quorate.resources.postgresql.backups.repository import LONG_TIMEOUT_MS, Repository
 from quorate.resources.postgresql.backups.restore_plan import RestorePlan, plan_restore
-from quorate.resources.postgresql.binaries import find_bindir
-from quorate.resources.postgresql.directories import INCOMPLETE_SUFFIX, Directories
-from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.positions import PrimaryState
-from quorate.resources.postgresql.rebuild import EMPTY_DIRECTORIES
+from quorate.resources.postgresql.config.binaries import find_bindir
+from quorate.resources.postgresql.config.manifest import Settings
+from quorate.resources.postgresql.replication.rebuild import EMPTY_DIRECTORIES
+from quorate.resources.postgresql.server.directories import INCOMPLETE_SUFFIX, Directories
+from quorate.resources.postgresql.server.positions import PrimaryState
 from quorate.runtime.tasks import start_task
 from quorate.sdk.replicated_type import ReplicaPosition
 from quorate.sdk.resource_type import ResourceFailed, ResourceProblem

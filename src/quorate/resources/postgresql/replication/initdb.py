@@ -6,9 +6,9 @@ from typing import Final
 
 from quorate.resources.existing_data import no_data_error
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.postgresql.directories import Directories
-from quorate.resources.postgresql.rebuild import EMPTY_DIRECTORIES
-from quorate.resources.postgresql.server import Server
+from quorate.resources.postgresql.replication.rebuild import EMPTY_DIRECTORIES
+from quorate.resources.postgresql.server.directories import Directories
+from quorate.resources.postgresql.server.postmaster import Server
 from quorate.runtime.shell_scripts import shell_command
 from quorate.sdk.resource_type import Context, ResourceFailed
 

@@ -10,8 +10,8 @@ from __future__ import annotations
 from typing import Final
 
 from quorate.model.text.amounts import format_size
-from quorate.resources.postgresql.configuration import SLOT_PREFIX
-from quorate.resources.postgresql.server import Server
+from quorate.resources.postgresql.config.configuration import SLOT_PREFIX
+from quorate.resources.postgresql.server.postmaster import Server
 from quorate.runtime.clock import running_time_s
 from quorate.sdk.resource_type import Context
 

@@ -8,8 +8,7 @@ from typing import Final
 
 from quorate.model.base import replace
 from quorate.resources.long_steps import report_waiting
-from quorate.resources.postgresql import statements
-from quorate.resources.postgresql.configuration import (
+from quorate.resources.postgresql.config.configuration import (
     NO_STANDBY,
     STANDBY_NAME_PREFIX,
     ReplicationConfig,
@@ -17,9 +16,10 @@ from quorate.resources.postgresql.configuration import (
     standby_name,
     sync_standby_names,
 )
-from quorate.resources.postgresql.lag import LagTracker
-from quorate.resources.postgresql.live_config import LiveConfig
-from quorate.resources.postgresql.server import Server
+from quorate.resources.postgresql.replication.lag import LagTracker
+from quorate.resources.postgresql.replication.live_config import LiveConfig
+from quorate.resources.postgresql.server import statements
+from quorate.resources.postgresql.server.postmaster import Server
 from quorate.runtime.clock import running_time_s
 from quorate.sdk.replicated_type import MembersDoNotFollow
 from quorate.sdk.resource_type import CannotComeOnlineAnywhere, Context

@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from typing import Final, Literal
 
 from quorate.model.base import LocalValue
-from quorate.resources.postgresql.manifest import Settings
+from quorate.resources.postgresql.config.manifest import Settings
 
 CA_FILE: Final = "authorities.pem"
 """The file with the resource's CA certificates. It also holds their CRLs, because a server that has a CRL from the

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections import Counter
 from typing import Final
 
-from quorate.resources.postgresql import statements
-from quorate.resources.postgresql.server import Server
+from quorate.resources.postgresql.server import statements
+from quorate.resources.postgresql.server.postmaster import Server
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.resource_type import Context, ResourceFailed
 

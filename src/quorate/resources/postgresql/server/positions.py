@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.resources.postgresql.session import Row
+from quorate.resources.postgresql.server.session import Row
 from quorate.sdk.replicated_type import ReplicaPosition
 
 STATE_QUERY: Final = """SELECT pg_is_in_recovery(),

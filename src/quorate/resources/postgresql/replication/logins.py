@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from quorate.resources.postgresql import statements
-from quorate.resources.postgresql.configuration import REPLICATION_ROLE
-from quorate.resources.postgresql.server import Server
-from quorate.resources.postgresql.tls import AuthMethod, Login, custom_tls_files, scram_verifier
+from quorate.resources.postgresql.config.configuration import REPLICATION_ROLE
+from quorate.resources.postgresql.config.tls import AuthMethod, Login, custom_tls_files, scram_verifier
+from quorate.resources.postgresql.server import statements
+from quorate.resources.postgresql.server.postmaster import Server
 from quorate.sdk.authority import Credentials, NoCredentials
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context
 

@@ -10,15 +10,20 @@ from typing import Final
 from quorate.model.text.amounts import format_size
 from quorate.resources.existing_data import foreign_database_error
 from quorate.resources.long_steps import wait_with_progress
-from quorate.resources.postgresql.configuration import MAIN_CONF, remote_conninfo, slot_name
-from quorate.resources.postgresql.directories import Directories
-from quorate.resources.postgresql.logins import Logins
-from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.positions import PRIMARY_QUERY, PrimaryState, parse_primary_state
-from quorate.resources.postgresql.server import STANDBY_MARKER, Server
-from quorate.resources.postgresql.session import QueryFailed, QueryRefused, Row, Session
-from quorate.resources.postgresql.slots import FAILOVER_SLOTS, create_slot
-from quorate.resources.postgresql.statements import AWAIT_PROMOTION, BASE_BACKUP_PROGRESS, IS_PRIMARY, TABLESPACES
+from quorate.resources.postgresql.config.configuration import MAIN_CONF, remote_conninfo, slot_name
+from quorate.resources.postgresql.config.manifest import Settings
+from quorate.resources.postgresql.replication.logins import Logins
+from quorate.resources.postgresql.replication.slots import FAILOVER_SLOTS, create_slot
+from quorate.resources.postgresql.server.directories import Directories
+from quorate.resources.postgresql.server.positions import PRIMARY_QUERY, PrimaryState, parse_primary_state
+from quorate.resources.postgresql.server.postmaster import STANDBY_MARKER, Server
+from quorate.resources.postgresql.server.session import QueryFailed, QueryRefused, Row, Session
+from quorate.resources.postgresql.server.statements import (
+    AWAIT_PROMOTION,
+    BASE_BACKUP_PROGRESS,
+    IS_PRIMARY,
+    TABLESPACES,
+)
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_task

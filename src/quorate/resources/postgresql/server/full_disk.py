@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import Final, Literal
 
-from quorate.resources.postgresql.directories import Directories
-from quorate.resources.postgresql.server import Server
+from quorate.resources.postgresql.server.directories import Directories
+from quorate.resources.postgresql.server.postmaster import Server
 from quorate.sdk.resource_type import CannotComeOnlineHere, Context, ResourceFailed
 
 FULL_CHECKS: Final = 2

@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 from typing import Final
 
-from quorate.resources.postgresql.manifest import Settings
+from quorate.resources.postgresql.config.manifest import Settings
 
 SUPPORTED_VERSIONS: Final = ("15", "16", "17", "18")
 """The major versions whose WAL and control file the type can read, oldest first."""

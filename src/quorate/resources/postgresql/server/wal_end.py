@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 from typing import Final
 
-from quorate.resources.postgresql.positions import (
+from quorate.resources.postgresql.server.positions import (
     PRIMARY_IDENTITY,
     STANDBY_IDENTITY,
     STATE_QUERY,
@@ -15,9 +15,9 @@ from quorate.resources.postgresql.positions import (
     parse_wal_status,
     record_end,
 )
-from quorate.resources.postgresql.server import REPLICATION_CONNECTION, Server
-from quorate.resources.postgresql.session import QueryFailed, QueryRefused
-from quorate.resources.postgresql.statements import RELEASE_REPLAY, newest_segment
+from quorate.resources.postgresql.server.postmaster import REPLICATION_CONNECTION, Server
+from quorate.resources.postgresql.server.session import QueryFailed, QueryRefused
+from quorate.resources.postgresql.server.statements import RELEASE_REPLAY, newest_segment
 from quorate.sdk.replicated_type import ReplicaPosition
 
 TIMEOUT_S: Final = 1.0

@@ -18,13 +18,13 @@ from typing import Final, Literal
 
 from quorate.resources.existing_data import require_no_server
 from quorate.resources.long_steps import wait_with_progress, with_timeout
-from quorate.resources.postgresql.configuration import MAIN_CONF, SOCKET_DIRECTORY, fixed_values, local_conninfo
-from quorate.resources.postgresql.managed_settings import MANAGED_SETTINGS
-from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.positions import STANDBY_LIMITS, ControlData, parse_control_data
-from quorate.resources.postgresql.session import QueryFailed, Row, Session
-from quorate.resources.postgresql.statements import IS_PAUSED, NO_TRANSACTION_TIMEOUT
-from quorate.resources.postgresql.tls import CA_FILE, MERGED_CA_FILE, custom_tls_files, server_values
+from quorate.resources.postgresql.config.configuration import MAIN_CONF, SOCKET_DIRECTORY, fixed_values, local_conninfo
+from quorate.resources.postgresql.config.managed_settings import MANAGED_SETTINGS
+from quorate.resources.postgresql.config.manifest import Settings
+from quorate.resources.postgresql.config.tls import CA_FILE, MERGED_CA_FILE, custom_tls_files, server_values
+from quorate.resources.postgresql.server.positions import STANDBY_LIMITS, ControlData, parse_control_data
+from quorate.resources.postgresql.server.session import QueryFailed, Row, Session
+from quorate.resources.postgresql.server.statements import IS_PAUSED, NO_TRANSACTION_TIMEOUT
 from quorate.resources.server_ports import ALL_IPV4, ALL_IPV6, ServerPorts
 from quorate.resources.server_processes import ServerKey
 from quorate.runtime.clock import running_time_s

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import replace
-from quorate.resources.postgresql.configuration import (
+from quorate.resources.postgresql.config.configuration import (
     HBA_CONF,
     IDENT_CONF,
     MAIN_CONF,
@@ -22,11 +22,12 @@ from quorate.resources.postgresql.configuration import (
     replication_file,
     replication_values,
 )
-from quorate.resources.postgresql.directories import Directories
-from quorate.resources.postgresql.logins import Logins
-from quorate.resources.postgresql.server import Server
-from quorate.resources.postgresql.session import QueryFailed, QueryRefused
-from quorate.resources.postgresql.statements import (
+from quorate.resources.postgresql.config.tls import CA_FILE, CERTIFICATE_FILE, RECEIVER_CERTIFICATE_FILE
+from quorate.resources.postgresql.replication.logins import Logins
+from quorate.resources.postgresql.server.directories import Directories
+from quorate.resources.postgresql.server.postmaster import Server
+from quorate.resources.postgresql.server.session import QueryFailed, QueryRefused
+from quorate.resources.postgresql.server.statements import (
     AWAIT_NO_SYNC_SENDERS,
     COMMIT,
     ENABLE_SYNC_WAIT,
@@ -38,7 +39,6 @@ from quorate.resources.postgresql.statements import (
     SYNC_WAIT_WARNING,
     terminate_untrusted_replicas,
 )
-from quorate.resources.postgresql.tls import CA_FILE, CERTIFICATE_FILE, RECEIVER_CERTIFICATE_FILE
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.replicated_type import Replica
 from quorate.sdk.resource_type import Context, ResourceFailed

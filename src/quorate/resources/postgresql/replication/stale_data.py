@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.resources.postgresql.server import STANDBY_MARKER, Server
-from quorate.resources.postgresql.wal_end import WalInspector
+from quorate.resources.postgresql.server.postmaster import STANDBY_MARKER, Server
+from quorate.resources.postgresql.server.wal_end import WalInspector
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 

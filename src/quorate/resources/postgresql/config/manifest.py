@@ -12,8 +12,8 @@ from quorate.model.resources.path_use import PathUse
 from quorate.model.resources.properties import PropertyDefinition, PropertyForm, PropertyKind, TakesEffect
 from quorate.model.resources.resource_type import Manifest
 from quorate.resources.existing_data import TAKE_OVER
-from quorate.resources.postgresql.backup_properties import BACKUP_PROPERTIES
-from quorate.resources.postgresql.managed_settings import MANAGED_SETTINGS
+from quorate.resources.postgresql.config.backup_properties import BACKUP_PROPERTIES
+from quorate.resources.postgresql.config.managed_settings import MANAGED_SETTINGS
 from quorate.resources.shared_properties import LISTEN_ADDRESSES, ms_property, port_property
 
 _AT_ONCE: Final = TakesEffect.AT_ONCE

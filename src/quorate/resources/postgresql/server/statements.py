@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from typing import Final
 
-from quorate.resources.postgresql.configuration import COPY_APPLICATION_NAME, REPLICATION_PARAMETERS, REPLICATION_ROLE
-from quorate.resources.postgresql.managed_settings import MANAGED_SETTINGS
+from quorate.resources.postgresql.config.configuration import (
+    COPY_APPLICATION_NAME,
+    REPLICATION_PARAMETERS,
+    REPLICATION_ROLE,
+)
+from quorate.resources.postgresql.config.managed_settings import MANAGED_SETTINGS
 
 SYNC_WAIT_WARNING: Final = "canceling wait for synchronous replication"
 """Part of the warning that proves that a commit has waited for a synchronous standby."""

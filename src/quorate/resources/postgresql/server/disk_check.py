@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 from typing import Final
 
-from quorate.resources.postgresql.server import Server
+from quorate.resources.postgresql.server.postmaster import Server
 from quorate.runtime.clock import running_time_s
 from quorate.runtime.shell_scripts import read_script, shell_command
 from quorate.runtime.tasks import start_task

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.resources.replication import Lag
-from quorate.resources.postgresql.positions import WalStatus
+from quorate.resources.postgresql.server.positions import WalStatus
 
 MAX_SAMPLES: Final = 2000
 CONNECT_STALL_S: Final = 10.0

@@ -17,11 +17,11 @@ from typing import Final, TypeVar
 
 from quorate.files.paths import fsync_directory, locate_file, read_head, write_file
 from quorate.model.base import LocalValue
-from quorate.resources.postgresql.binaries import NoBinaries, find_bindir
-from quorate.resources.postgresql.configuration import SOCKET_DIRECTORY
-from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.server import DEFAULT_SOCKET_DIRECTORY, STANDBY_MARKER
-from quorate.resources.postgresql.tls import custom_tls_files
+from quorate.resources.postgresql.config.binaries import NoBinaries, find_bindir
+from quorate.resources.postgresql.config.configuration import SOCKET_DIRECTORY
+from quorate.resources.postgresql.config.manifest import Settings
+from quorate.resources.postgresql.config.tls import custom_tls_files
+from quorate.resources.postgresql.server.postmaster import DEFAULT_SOCKET_DIRECTORY, STANDBY_MARKER
 from quorate.runtime.disk_work import DiskExecutor, DiskNotResponding
 from quorate.sdk.resource_type import CannotComeOnlineHere, ResourceFailed
 

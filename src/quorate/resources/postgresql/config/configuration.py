@@ -11,15 +11,15 @@ from collections.abc import Mapping
 from typing import Final
 
 from quorate.model.base import LocalValue
-from quorate.resources.postgresql.backup_properties import archive_settings
-from quorate.resources.postgresql.managed_settings import (
+from quorate.resources.postgresql.config.backup_properties import archive_settings
+from quorate.resources.postgresql.config.managed_settings import (
     FIXED_SETTINGS,
     LOCAL_SESSION,
     RECEIVER_SESSION,
     SESSION_SETTINGS,
 )
-from quorate.resources.postgresql.manifest import Settings
-from quorate.resources.postgresql.tls import (
+from quorate.resources.postgresql.config.manifest import Settings
+from quorate.resources.postgresql.config.tls import (
     CERTIFICATE_FILE,
     HBA_METHODS,
     RECEIVER_CERTIFICATE_FILE,

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.files.paths import read_tail
-from quorate.resources.postgresql.server import CRASH_LOG
+from quorate.resources.postgresql.server.postmaster import CRASH_LOG
 from quorate.sdk.files import SmallFile
 from quorate.sdk.resource_type import Failure, ResourceProblem
 

@@ -1,0 +1,1 @@
+"""Streaming replication: standbys, slots, timelines, and the creation and rebuild of replicas."""

@@ -1,0 +1,1 @@
+"""Control one PostgreSQL server and its directories, and query it."""
