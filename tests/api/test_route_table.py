@@ -17,7 +17,7 @@ OF_ONE_FUNCTION = [route for route in ROUTES if hasattr(route.handler, "__wrappe
 def test_command_or_query_takes_the_name_and_the_input_of_its_route(route: Route) -> None:
     name = ["str"] if "{name}" in route.path else []
     body = [route.input_type.__name__] if route.input_type is not NoInput else []
-    part = ["ListPart"] if set(PAGE_PARAMETERS) <= set(route.query) else []
+    part = ["PageRequest"] if set(PAGE_PARAMETERS) <= set(route.query) else []
     flags = dict.fromkeys(set(route.query) - {*CHANGE_PARAMETERS, *PAGE_PARAMETERS}, "bool")
     signature = inspect.signature(route.handler)
     taken = signature.bind(

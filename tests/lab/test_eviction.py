@@ -179,8 +179,10 @@ def test_evicted_lost_node_loses_its_vote_and_keys_and_leaves_when_it_returns(la
     )
     for number in (1, 2):
         until(
-            "its certificates open nothing", lambda n=number: opens_database(lab, n, *forged) == [False] * 2, TIMEOUT_S
-        )  # type: ignore[misc]
+            "its certificates open nothing",
+            lambda n=number: opens_database(lab, n, *forged) == [False] * 2,  # type: ignore[misc]
+            TIMEOUT_S,
+        )
     status = json.loads(quorate_output(lab, 1, "status", "--json"))
     assert status["store"]["voters"] == ["node1", "node2"]
     lab.power_on(3, PROGRAM)

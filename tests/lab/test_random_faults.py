@@ -321,7 +321,8 @@ def commands() -> Iterator[str]:
             address = f"ocf:heartbeat:IPaddr2 --set ip={group.address} --set cidr_netmask=24"
         yield f"{create} {name}-address --type {address}"
         if name == "disk":
-            yield f"{create} disk-files --type 'File System' --set device={disk_path('disk')} --set mount_point=/srv/disk"
+            device = disk_path("disk")
+            yield f"{create} disk-files --type 'File System' --set device={device} --set mount_point=/srv/disk"
             needs += " and [disk-files]"
         programs = f"--set program_folder={programs_of(VERSION)}" if name == "replicas" else ""
         if group.service:

@@ -60,7 +60,7 @@ def play(
             assert call is not None, "nothing is being called"
             event = CallReturned(call, WHY if event is FAILED else None)
         resource, more = step(resource, event, now_s)
-        effects += [effect for effect in more if type(effect).__name__ != "Show"]
+        effects += [effect for effect in more if type(effect).__name__ != "ReportState"]
     return resource, effects
 
 

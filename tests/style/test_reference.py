@@ -72,9 +72,9 @@ FIGURES = {
     "database heartbeat": "store_heartbeat_s",
     "database election": "store_election_s",
     "hang limit": "hang_limit_s",
-    "one database read": "store_read_limit_s",
-    "one connection": "connect_limit_s",
-    "one transaction": "store_commit_limit_s",
+    "one database read": "store_read_timeout_s",
+    "one connection": "connect_timeout_s",
+    "one transaction": "store_commit_timeout_s",
     "declaration wait": "declaration_wait_s",
     "takeover bound": "takeover_bound_s",
 }

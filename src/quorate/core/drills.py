@@ -237,7 +237,8 @@ def drill_sentence(drill: Drill) -> str:
     )
     if drill.groups:
         longest = seconds(drill.groups[0].away_ms)
-        text += f"; {pluralize(len(drill.groups), 'group')} did not work for {'at most ' * (len(drill.groups) > 1)}{longest}"
+        groups = pluralize(len(drill.groups), "group")
+        text += f"; {groups} did not work for {'at most ' * (len(drill.groups) > 1)}{longest}"
     return text
 
 

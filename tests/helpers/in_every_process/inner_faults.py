@@ -77,8 +77,8 @@ def install() -> None:
         asyncio.get_running_loop().add_signal_handler(signal.SIGUSR2, faults.switched)
         await supervise(self, name, lambda: faults.run(work))
 
-    def init(self: Pool, threads: int, *, within: Pool | None = None) -> None:
-        make_pool(self, threads, within=within)
+    def init(self: Pool, threads: int, *, parent: Pool | None = None) -> None:
+        make_pool(self, threads, parent=parent)
         faults.pools.append((self, threads))
 
     Supervisor.run, Pool.__init__ = run, init  # type: ignore[method-assign]

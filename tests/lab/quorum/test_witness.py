@@ -137,7 +137,7 @@ def test_witness_that_stopped_before_its_new_member_had_data_gets_another_member
     until("it has a new member", lambda: not previous.exists(), TIMEOUT_S)
     until("all three vote", lambda: voters(lab) == ALL, TIMEOUT_S)
     steps = [entry.fields for entry in failover_phases.read_logs(lab.directory, began_s) if entry.event == "votes"]
-    removed = {step["detail"] for step in steps if step.get("step") == "Remove"}
+    removed = {step["detail"] for step in steps if step.get("step") == "RemoveMember"}
     assert len(removed) == 1, "the report about the former member must not cost the new one its place"
 
 

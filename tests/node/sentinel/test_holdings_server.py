@@ -141,7 +141,7 @@ def test_changes_that_only_a_type_can_undo_prevent_the_proof_but_no_new_resource
     turn_until(server.selector, lambda: server.server.is_clear_of("shared"))
     assert list(server.server.handles.held) == [changes]
     server.server.terminate_all("1.a", server.children)
-    with pytest.raises(LeftoversRemain, match="OtherHolding"):
+    with pytest.raises(LeftoversRemain, match="OtherHandle"):
         HandlesServer(
             HandleRegistry(server.directory / "holdings", BOOT), server.selector, bool, print
         ).terminate_leftovers()

@@ -3,8 +3,8 @@
 They share the machine's PIDs, so PID files are valid, and agents and checks can see other processes.
 
 The kernel does not kill a cgroup by itself. Any one of these does: the resource host, its process helper, the sentinel,
-the guard (`guard_process`) if the host dies, and systemd if the sentinel dies. `resource_host.facilities.sandbox_cgroup`
-verifies the last.
+the guard (`guard_process`) if the host dies, and systemd if the sentinel dies.
+`resource_host.facilities.sandbox_cgroup` verifies the last.
 """
 
 # ruff: noqa: D102 - methods that override another one are documented at the original method

@@ -61,7 +61,7 @@ def _handled_fail_request(status: GroupStatus, resource: str) -> str:
 def simulate_assignment(
     view: ClusterView, assignment: Assignment, wall_s: float
 ) -> tuple[GroupStatus, tuple[OwnerAction, ...]]:
-    """Return the status that a group's owner reports after it has executed `assignment`, and what it stops and starts."""
+    """Return the status that a group's owner reports after `assignment`, and what it stops and starts."""
     run = GroupRun(assignment.group)
     last_status = view.facts.get((assignment.owner, assignment.group))
     if last_status is not None and last_status.record.incarnation == assignment.incarnation:

@@ -160,7 +160,8 @@ class ClusterView:
         self.checks: dict[str, Versioned[CheckSpec]] = {}
         """The checks, by name in lower case."""
         self.check_reports: dict[str, dict[int, Versioned[CheckReport]]] = {}
-        """Each node's last result of a check, by check and node. `core.eligibility.checks` decides which are still valid."""
+        """Each node's last result of a check, by check and node. `core.eligibility.checks` decides which are still
+        valid."""
         self.fence_devices: dict[str, Versioned[FenceDevice]] = {}
         self.fence_histories: dict[int, Versioned[FenceHistory]] = {}
         self.fault_domains: Versioned[FaultDomainTree] | None = None

@@ -1,8 +1,8 @@
 """Keep an etcd member with a rolled-back disk from voting, and remember the other members' log positions.
 
-`core.quorum.member_rollback` decides whether a member may run. This module reads the member's last log position from disk
-and reports it to the sentinel, which sends it in heartbeats. It also saves the positions from other nodes' heartbeats.
-After all nodes lose power, only the saved positions can reveal an outdated disk.
+`core.quorum.member_rollback` decides whether a member may run. This module reads the member's last log position from
+disk and reports it to the sentinel, which sends it in heartbeats. It also saves the positions from other nodes'
+heartbeats. After all nodes lose power, only the saved positions can reveal an outdated disk.
 """
 
 from __future__ import annotations

@@ -114,9 +114,9 @@ class Reexecutor:
             of_next.set_inheritable(True)
             # Only the stand-in needs real-time priority. With it, the starting program would starve others.
             drop_priority()
-            os.execv(
+            os.execv(  # noqa: S606
                 pending.python, [pending.python, *python_module(MODULE, CONTINUE_OPTION, str(of_next.fileno()))[1:]]
-            )  # noqa: S606
+            )
         except OSError as problem:
             why = f"{pending.python} cannot be executed: {problem}"
         os.write(executes, b"x")

@@ -79,7 +79,8 @@ def _standbys(view: ClusterView, spec: ResourceSpec) -> Iterator[ResourceInstanc
 def _resource_xml(view: ClusterView, spec: ResourceSpec, instance: ResourceInstance) -> Iterator[str]:
     active = instance.node != 0
     yield (
-        f'<resource id={quoteattr(agent_instance(spec.id))} resource_agent={quoteattr(spec.type)} role="{instance.role}" '
+        f"<resource id={quoteattr(agent_instance(spec.id))} resource_agent={quoteattr(spec.type)} "
+        f'role="{instance.role}" '
         f'active="{_xml_bool(active)}" orphaned="false" blocked="false" managed="true" '
         f'failed="{_xml_bool(instance.failed)}" nodes_running_on="{int(active)}">'
     )

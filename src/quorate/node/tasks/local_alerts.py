@@ -1,7 +1,7 @@
 """Send an alert from this node if the cluster cannot record one (decision 0275).
 
-`core.alerts.local_alerts` makes the decisions. A failed disk can be the cause of the alert. So files are accessed only between
-rounds, with a short timeout, and messages use only what is in memory.
+`core.alerts.local_alerts` makes the decisions. A failed disk can be the cause of the alert. So files are accessed only
+between rounds, with a short timeout, and messages use only what is in memory.
 """
 
 from __future__ import annotations

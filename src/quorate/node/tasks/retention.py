@@ -1,8 +1,8 @@
 """Delete old audit records with their previous values, and used tokens, on the coordinator (decision 0073).
 
-`core.housekeeping.history_retention` decides what may be deleted. An audit record and its previous values are deleted in one
-transaction, which also records up to which revision the history is gone. Each deletion is guarded by the coordinator's
-record. A failed one is retried an hour later.
+`core.housekeeping.history_retention` decides what may be deleted. An audit record and its previous values are deleted
+in one transaction, which also records up to which revision the history is gone. Each deletion is guarded by the
+coordinator's record. A failed one is retried an hour later.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """Keep a witness host's etcd member from voting with a rolled-back disk (decision 0130).
 
-`core.quorum.member_rollback` decides whether the member may start, as on a node. Nodes exchange log positions in heartbeats;
-a witness host has none, so it uses the nodes' API. While its member runs, it reports the log position to every node.
-Before the member starts, it queries every node for the newest position.
+`core.quorum.member_rollback` decides whether the member may start, as on a node. Nodes exchange log positions in
+heartbeats; a witness host has none, so it uses the nodes' API. While its member runs, it reports the log position to
+every node. Before the member starts, it queries every node for the newest position.
 """
 
 from __future__ import annotations

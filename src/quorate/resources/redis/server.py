@@ -165,7 +165,8 @@ class Server:
         if result.exit_code == FOREIGN_FILES:
             directory = self.settings.data_folder
             raise CannotComeOnlineHere(
-                f"{directory} has files, but no append-only file of Redis; to use a dump.rdb, start its previous server, "
+                f"{directory} has files, but no append-only file of Redis; to use a dump.rdb, "
+                "start its previous server, "
                 "and run CONFIG SET appendonly yes; otherwise set data_folder to an empty directory"
             )
         if result.exit_code not in {0, NOT_SECURED}:

@@ -100,7 +100,8 @@ def choose_resync(
     if content.usable_bytes < source.size_bytes:
         raise CannotComeOnlineHere(
             f"{device} is too small: it has room for {format_size(max(content.usable_bytes, 0))}, and the replicated "
-            f"disk has {format_size(source.size_bytes)}. Enlarge it by {source.size_bytes - content.usable_bytes} bytes "
+            f"disk has {format_size(source.size_bytes)}. "
+            f"Enlarge it by {source.size_bytes - content.usable_bytes} bytes "
             "at least, or set device for this node to another disk"
         )
     own, other = content.metadata, source.ancestry

@@ -35,7 +35,7 @@ _SECRETS: Final[dict[AlertMode, tuple[tuple[str, str], ...]]] = {
     "command": (),
 }
 """The secrets that each kind of receiver can have, with their labels."""
-STORED_SECRET_HINT: Final = "is set, and never shown; if this field is empty, the stored value stays"
+STORED_SECRET_HINT: Final = "is set, and never shown; if this field is empty, the stored value stays"  # noqa: S105
 
 
 class AlertRow(LocalValue):

@@ -199,7 +199,10 @@ def _risk_card(summary: ClusterSummary) -> SummaryCard:
         return SummaryCard(
             question, answer, f"They are {join_names(list(groups)[:5])}.", "/groups?show=at-risk", "See them"
         )
-    more = f"If {join_names(nodes, 'or')} is lost, no other node can take it. The other online groups survive any one loss."
+    more = (
+        f"If {join_names(nodes, 'or')} is lost, no other node can take it. "
+        "The other online groups survive any one loss."
+    )
     answer = Indicator("risk", "has no failover target.", f"/groups/{name}", name)
     return SummaryCard(question, answer, more, f"/groups/{name}", "See what would help")
 

@@ -125,7 +125,8 @@ def _print(session: Session, answer: RestoreResult) -> None:
             say(f"{summary}: {pluralize(len(answer.items), 'object')} would change; nothing was changed")
         elif answer.items:
             say(
-                f"{summary}: restored, {pluralize(len(answer.items), 'object')} in {pluralize(answer.parts, 'transaction')}"
+                f"{summary}: restored, {pluralize(len(answer.items), 'object')} "
+                f"in {pluralize(answer.parts, 'transaction')}"
             )
         else:
             say(f"{summary}: no change needed")

@@ -174,8 +174,8 @@ class _Transaction:
 class NodeUptimes:
     """Remembers when this coordinator first saw each node up or joining.
 
-    Some delays of groups count from these times (`core.view.decision_time`). A new coordinator begins to count again, which
-    only delays some decisions.
+    Some delays of groups count from these times (`core.view.decision_time`). A new coordinator begins to count again,
+    which only delays some decisions.
     """
 
     def __init__(self) -> None:

@@ -139,7 +139,8 @@ def require_renamable(*directories: Path) -> None:
     for directory in directories:
         if not directory.is_symlink() and mount_of(directory).point == directory.resolve():
             raise ResourceFailed(
-                f"{directory} is a mount point, which cannot be renamed; restore with --directory-only, stop the group, "
+                f"{directory} is a mount point, which cannot be renamed; restore with --directory-only, "
+                "stop the group, "
                 "put the files into the data directory yourself, and run `quorate replica adopt`"
             )
 

@@ -241,7 +241,10 @@ class RepositoryMaintainer:
     async def _become_reader(self, writer: str) -> None:
         """Switch to read-only access. `writer` is empty if the repository belongs to another database."""
         self.is_writer, self._is_gapless, self.backups = False, False, []
-        other = f"{writer} writes to the repository; if this database replaces it, run {TAKE_COMMAND}; else set another stanza"
+        other = (
+            f"{writer} writes to the repository; if this database replaces it, run {TAKE_COMMAND}; "
+            "else set another stanza"
+        )
         self.problem = f"nothing is backed up, because {other if writer else OTHER_DATABASE}"
         await self._repository.set_archiver("discard")
         await self._update_record(only_reads=True)

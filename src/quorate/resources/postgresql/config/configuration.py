@@ -50,7 +50,7 @@ HBA_CONF: Final = "access.conf"
 IDENT_CONF: Final = "user_names.conf"
 IDENT_MAP: Final = "quorate"
 """The map in `IDENT_CONF` of the OS users that may log in as the database superuser."""
-PASSFILE: Final = "password"  # noqa: S105 - the name of a file
+PASSFILE: Final = "password"
 
 REPLICATION_PARAMETERS: Final = ("quorate.setting", "synchronous_standby_names", "primary_conninfo")
 """The parameters in the file `REPLICATION_CONF`."""
@@ -122,7 +122,8 @@ def main_file(settings: Settings, directory: str, wal_disk_bytes: int, version: 
         **archive_settings(settings.backup_options, settings.parameters, directory),
         **settings.parameters,
         **fixed_values(settings, syncs_slots=False),
-        "quorate.name_prefix": STANDBY_NAME_PREFIX,  # without it, standbys of versions 1.0 and 1.1 use their bare node names
+        # Without this, standbys of versions 1.0 and 1.1 use their bare node names.
+        "quorate.name_prefix": STANDBY_NAME_PREFIX,
         "hba_file": f"{directory}/{HBA_CONF}",
         "ident_file": f"{directory}/{IDENT_CONF}",
         "unix_socket_directories": f"{directory}/{SOCKET_DIRECTORY}",

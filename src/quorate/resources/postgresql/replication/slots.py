@@ -20,7 +20,8 @@ UNUSED_S: Final = 30.0
 
 _SLOTS: Final = "pg_replication_slots AS slot, to_jsonb(slot) AS newer"
 """`newer` also has the columns that older versions lack."""
-PRIMARY_SLOTS: Final = f"""SELECT slot_name, active, slot_type = 'logical' AND newer->>'failover' IS DISTINCT FROM 'true',
+PRIMARY_SLOTS: Final = f"""SELECT slot_name, active,
+slot_type = 'logical' AND newer->>'failover' IS DISTINCT FROM 'true',
 wal_status = 'lost', pg_current_wal_lsn() - restart_lsn, safe_wal_size FROM {_SLOTS}
 WHERE NOT temporary AND slot_name !~ '^pg_[0-9]+_sync_' ORDER BY 1"""  # noqa: S608 - all words are our own
 """A subscription creates the slots pg_…_sync_… only while it copies a table."""

@@ -170,7 +170,8 @@ class Directories:
                 if _marker_path(settings).exists():
                     raise CannotComeOnlineHere(
                         f"a previous resource did not finish its base backup in {directory}; if you have put a whole "
-                        f"database there since, rename the file {_marker_path(settings)}; otherwise rename the directory"
+                        f"database there since, rename the file {_marker_path(settings)}; "
+                        "otherwise rename the directory"
                     )
             own = {*(_read_marker(settings)[1:] if has_marker else ()), *_linked_directories(settings)}
             for place in (*filter(None, [settings.wal_folder]), *tablespaces):

@@ -103,7 +103,8 @@ IF NOT EXISTS (SELECT FROM pg_authid WHERE rolname = '{REPLICATION_ROLE}') THEN
     GRANT EXECUTE ON FUNCTION pg_ls_waldir(), pg_ls_dir(text, boolean, boolean), pg_stat_file(text, boolean),
         pg_read_binary_file(text), pg_read_binary_file(text, bigint, bigint, boolean) TO {REPLICATION_ROLE};
 END IF;
-IF NOT pg_has_role('{REPLICATION_ROLE}', to_regrole('pg_use_reserved_connections'), 'USAGE') THEN -- version 15 has no such role
+IF NOT pg_has_role('{REPLICATION_ROLE}', to_regrole('pg_use_reserved_connections'), 'USAGE') THEN
+-- version 15 has no such role
     GRANT pg_use_reserved_connections TO {REPLICATION_ROLE};
 END IF;
 END $$"""
@@ -119,7 +120,8 @@ def set_password(verifier: str) -> tuple[str, str]:
     """
     variable = f"SELECT set_config('quorate.password_check', '{verifier}', false)"
     statement = f"""DO $$ DECLARE wanted text := nullif(current_setting('quorate.password_check'), ''); BEGIN
-IF ({STORED_VERIFIER}) IS DISTINCT FROM wanted THEN EXECUTE format('ALTER ROLE {REPLICATION_ROLE} PASSWORD %L', wanted); END IF;
+IF ({STORED_VERIFIER}) IS DISTINCT FROM wanted THEN
+EXECUTE format('ALTER ROLE {REPLICATION_ROLE} PASSWORD %L', wanted); END IF;
 END $$"""
     return variable, statement
 
@@ -159,7 +161,8 @@ def archiver_status(history_file: str) -> str:
     The row has the timeline from `record_archived`, the success and failure counts, the last failed file, the status
     files of all history files, and the contents of `history_file`.
     """
-    return f"""SELECT substring(shobj_description('{REPLICATION_ROLE}'::regrole, 'pg_authid') FROM 'timeline ([0-9]+)$'),
+    return f"""SELECT substring(shobj_description('{REPLICATION_ROLE}'::regrole, 'pg_authid')
+FROM 'timeline ([0-9]+)$'),
 archived_count, failed_count, last_failed_wal,
 (SELECT string_agg(name, ' ') FROM pg_ls_archive_statusdir() WHERE name LIKE '%.history.%'),
 pg_read_file('pg_wal/{history_file}', 0, 1000000, true)
@@ -258,7 +261,8 @@ IGNORED_TLS: Final = """SELECT DISTINCT lower(name) FROM pg_file_settings WHERE 
 AND lower(name) IN ('ssl_cert_file', 'ssl_key_file', 'ssl_ca_file') AND setting <> current_setting(name) ORDER BY 1"""
 """The query for TLS file settings that were set with ALTER SYSTEM, and that the server does not use."""
 
-ASYNC_COMMIT_OVERRIDES: Final = """SELECT coalesce('user ' || rolname, 'database ' || datname, 'every user') || ' has ' || entry
+ASYNC_COMMIT_OVERRIDES: Final = """SELECT coalesce('user ' || rolname, 'database ' || datname, 'every user')
+|| ' has ' || entry
 FROM pg_db_role_setting CROSS JOIN unnest(setconfig) AS entry
 LEFT JOIN pg_roles ON pg_roles.oid = setrole LEFT JOIN pg_database ON pg_database.oid = setdatabase
 WHERE entry ~* '^synchronous_commit=(?!(on|true|yes|1|remote_apply)$)' ORDER BY 1"""
