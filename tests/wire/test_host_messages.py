@@ -139,11 +139,11 @@ def test_arp_probe_and_announcement_have_the_correct_fields() -> None:
 def test_probes_and_announcements_name_the_address_and_the_machine_that_claims_it() -> None:
     them = bytes.fromhex("020000000008")
     for wire, address in ((arp, "192.0.2.7"), (ndp, "fd00::7")):
-        for frame in (*wire.build_announcements(them, address), wire.probe(them, address)):
-            assert wire.claimed(frame) == (address, them)
-            assert wire.claimed(frame[:-20]) is None or wire is ndp
+        for frame in (*wire.build_announcements(them, address), wire.build_probe(them, address)):
+            assert wire.parse_claim(frame) == (address, them)
+            assert wire.parse_claim(frame[:-20]) is None or wire is ndp
         for rubbish in (b"", bytes(60), bytes(200)):
-            assert wire.claimed(rubbish) is None
+            assert wire.parse_claim(rubbish) is None
     routed = bytearray(ndp.build_probe(them, "fd00::7"))
     routed[21] = 254  # hop limit: the packet came through a router
     assert ndp.parse_claim(bytes(routed)) is None

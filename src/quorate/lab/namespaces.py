@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Final
 
 from quorate.lab import cgroup, machine_disk, systemd_machine
-from quorate.lab import init_process as first_process
+from quorate.lab import init_process
 from quorate.lab.backends import SharedKernelBackend, base_environment, is_stopped, send_signal
 from quorate.lab.commands import ExecutionTarget
 from quorate.lab.ledger import Ledger, Process
@@ -73,7 +73,7 @@ class Namespaces(SharedKernelBackend):
             start_new_session=True,
         )
         output, errors = starting.communicate()  # both pipes close when the machine is ready or has failed
-        if output.decode().strip() != first_process.READY:
+        if output.decode().strip() != init_process.READY:
             why = " ".join(errors.decode().split()) or "its init process exited"
             raise LabError("machine_not_started", machine=machine.name, problem=why)
         if machine.name == SWITCH:
@@ -83,7 +83,7 @@ class Namespaces(SharedKernelBackend):
             self._switch.remove(machine)
             self._switch.connect(machine, self._init_process(machine).pid, self._network_of(machine))
         if systemd:
-            os.kill(self._init_process(machine).pid, first_process.NETWORKS_CONNECTED)
+            os.kill(self._init_process(machine).pid, init_process.NETWORKS_CONNECTED)
             if problem := systemd_machine.wait_for_boot(self.command(machine, ()), BOOT_TIMEOUT_S):
                 raise LabError("machine_not_started", machine=machine.name, problem=problem)
 
@@ -93,11 +93,11 @@ class Namespaces(SharedKernelBackend):
         The init process can exit only after all other processes in its namespace have been reaped. A process that
         entered from outside has a parent outside, which may be frozen. So the whole cgroup is killed, and then thawed.
         """
-        init_process = self._init_process(machine)
+        process = self._init_process(machine)
         self._switch.unplug(machine)
-        with machine_disk.power_loss(self._directory / machine.name, init_process.pid):
+        with machine_disk.power_loss(self._directory / machine.name, process.pid):
             cgroup.kill(self._cgroup_of(machine))
-            init_process.kill()
+            process.kill()
         cgroup.freeze(self._cgroup_of(machine), frozen=False)
         self._switch.remove(machine)
 

@@ -19,8 +19,7 @@ import struct
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
-from types import ModuleType
-from typing import Final
+from typing import Final, Protocol
 
 from quorate.adapters.kernel import arp, ndp
 from quorate.runtime.netlink import address_bytes, address_text
@@ -41,6 +40,16 @@ _ATTACH_FILTER: Final = 26
 """The socket option SO_ATTACH_FILTER, for which Python has no name."""
 
 
+class _Protocol(Protocol):
+    """The module `arp` or `ndp`."""
+
+    @property
+    def ETHER_TYPE(self) -> int: ...  # noqa: N802 - a constant of the module
+    def build_probe(self, hardware: bytes, address: str) -> bytes: ...
+    def build_announcements(self, hardware: bytes, address: str) -> tuple[bytes, ...]: ...
+    def parse_claim(self, frame: bytes) -> tuple[str, bytes] | None: ...
+
+
 class Neighbours:
     """Probes for IP addresses on this node's networks, and announces them.
 
@@ -50,7 +59,7 @@ class Neighbours:
 
     def __init__(self, *, ignores_probes: bool = False) -> None:
         self._ignores_probes = ignores_probes
-        self._sockets: dict[tuple[str, ModuleType], _PacketSocket] = {}
+        self._sockets: dict[tuple[str, _Protocol], _PacketSocket] = {}
 
     async def probe(
         self, interface_name: str, address: str, timeout_ms: int, ignored: Collection[str] = ()
@@ -62,7 +71,7 @@ class Neighbours:
         """
         loop = asyncio.get_running_loop()
         with self._socket(interface_name, address) as packets, packets.watch_claims(address, ignored) as claim:
-            packet = packets.protocol.probe(packets.hardware, address)
+            packet = packets.protocol.build_probe(packets.hardware, address)
             deadline_s = loop.time() + timeout_ms / 1000
             for number in range(1, PROBE_COUNT + 1) if packets.has_neighbours else ():
                 packets.send(packet)
@@ -103,7 +112,7 @@ class Neighbours:
     @contextmanager
     def _socket(self, interface_name: str, address: str) -> Iterator[_PacketSocket]:
         """Yield the shared socket for this interface and address family. Raises OSError."""
-        key = interface_name, ndp if ":" in address else arp
+        key: tuple[str, _Protocol] = (interface_name, ndp) if ":" in address else (interface_name, arp)
         packets = self._sockets.get(key)
         if packets is None or not packets.is_current():
             packets = self._sockets[key] = _PacketSocket(*key, ignores_probes=self._ignores_probes)
@@ -115,7 +124,7 @@ class Neighbours:
             if not packets.users:
                 asyncio.get_running_loop().call_later(IDLE_TIMEOUT_S, self._close_unused, key, packets)
 
-    def _close_unused(self, key: tuple[str, ModuleType], packets: _PacketSocket) -> None:
+    def _close_unused(self, key: tuple[str, _Protocol], packets: _PacketSocket) -> None:
         if not packets.users:
             packets.close()
             if self._sockets.get(key) is packets:
@@ -125,7 +134,7 @@ class Neighbours:
 class _PacketSocket:
     """A packet socket for ARP or NDP on one interface."""
 
-    def __init__(self, interface_name: str, protocol: ModuleType, *, ignores_probes: bool) -> None:
+    def __init__(self, interface_name: str, protocol: _Protocol, *, ignores_probes: bool) -> None:
         # Use protocol 0 until the bind. Otherwise the kernel would first attach the socket to all interfaces, and then
         # wait until it is detached again.
         self._socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_CLOEXEC, 0)
@@ -185,10 +194,10 @@ class _PacketSocket:
                 frame = self._socket.recv(_FRAME_BYTES)
             except OSError:  # nothing is left, or the interface went down
                 return
-            claimed: tuple[str, bytes] | None = self.protocol.claimed(frame)
+            claimed = self.protocol.parse_claim(frame)
             if claimed is None or claimed[1] == self.hardware:
                 continue
-            if not self._ignores_probes or not frame.startswith(self.protocol.probe(claimed[1], claimed[0])):
+            if not self._ignores_probes or not frame.startswith(self.protocol.build_probe(claimed[1], claimed[0])):
                 for claim, ignored in self._claims.get(claimed[0], {}).items():
                     if not claim.done() and claimed[1].hex(":") not in ignored:
                         claim.set_result(claimed[1])

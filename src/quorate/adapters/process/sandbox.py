@@ -1,6 +1,6 @@
 """A sandbox: the processes of one resource, which are killed as a unit.
 
-`first_process` explains the containment. The resource host learns of exits from the init process, and starts and
+`init_process` explains the containment. The resource host learns of exits from the init process, and starts and
 signals programs through the process helper.
 """
 

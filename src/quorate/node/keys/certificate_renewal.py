@@ -100,8 +100,10 @@ class CertificateRenewalTask:
             if not renewal_reason(self._certificate, certificate_names(spec), dt.datetime.now(dt.UTC)):
                 self.problem = self._ca_problem()
                 return
-            signing = await in_thread(importlib.import_module, "quorate.node.keys.own_certificate")
-            reason = await in_thread(signing.renew_certificate, self._context.file_paths, always=False)
+            await in_thread(importlib.import_module, "quorate.node.keys.own_certificate")
+            from quorate.node.keys.own_certificate import renew_certificate
+
+            reason = await in_thread(renew_certificate, self._context.file_paths, always=False)
         except (Refused, OSError, ValueError) as problem:
             where = f"node.{spec.name}"
             self.problem = warning("new_certificate_needed", where=where, node=spec.name, problem=problem)

@@ -18,11 +18,11 @@ async def open_witness(
     file_paths: FilePaths, kind: LightKind, path: str, cluster: str, timeout_s: float
 ) -> LightWitness:
     """Return the light witness of this cluster on a share or in an object store. Raises Refused."""
-    opening = await in_thread(importlib.import_module, "quorate.adapters.quorum_storage.light_witnesses")
-    opened: LightWitness = await in_thread(
-        lambda: opening.open_light_witness(kind, path, cluster, credentials=file_paths.light_witness, limit_s=timeout_s)
-    )
-    return opened
+    await in_thread(importlib.import_module, "quorate.adapters.quorum_storage.light_witnesses")
+    from quorate.adapters.quorum_storage.light_witnesses import open_light_witness
+
+    credentials = file_paths.light_witness
+    return await in_thread(open_light_witness, kind, path, cluster, credentials=credentials, timeout_s=timeout_s)
 
 
 def light_kind(spec: QuorumSpec) -> LightKind | None:

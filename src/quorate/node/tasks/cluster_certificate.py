@@ -75,8 +75,10 @@ class ClusterCertificateTask:
     async def _issue(self, coordinator_revision: int) -> None:
         """Issue a certificate with a new private key, and write it to the store."""
         view, directory = self._context.view, self._context.file_paths.pki
-        signing = await in_thread(importlib.import_module, "quorate.node.keys.certificate_signer")
-        certificate, key = await in_thread(signing.sign_for_cluster, directory, certificate_names(view))
+        await in_thread(importlib.import_module, "quorate.node.keys.certificate_signer")
+        from quorate.node.keys.certificate_signer import sign_for_cluster
+
+        certificate, key = await in_thread(sign_for_cluster, directory, certificate_names(view))
         made = certificate_record(view, certificate, key, self._secret_keys, SET_BY, from_site=False)
         guards = (
             Unchanged(keys.COORDINATOR, coordinator_revision),
