@@ -46,7 +46,7 @@ MONITORED_S = sized(20.0, 0.5)
 MEASURE = """
 import asyncio, json, os, statistics, subprocess, sys, time
 from pathlib import Path
-from quorate.adapters.process.launcher import Launch, Launcher
+from quorate.adapters.process.launcher import LaunchSpec, Launcher
 
 def below(pid):
     for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
@@ -62,7 +62,7 @@ async def register(pid, start_time_ticks):
 
 async def main(count):
     launcher = Launcher()
-    sleep, nothing = (Launch(arguments=words, working_folder="/", environment=dict(os.environ))
+    sleep, nothing = (LaunchSpec(arguments=words, working_directory="/", environment=dict(os.environ))
                       for words in (("/bin/sleep", "86400"), ("/bin/true",)))
     began_s = time.monotonic()
     programs = await asyncio.gather(*(launcher.launch(sleep, register) for _ in range(count)))

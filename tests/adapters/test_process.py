@@ -25,7 +25,7 @@ from quorate.wire.lease_page import LeaseWriter
 
 
 def launch(*arguments: str, **rest: object) -> LaunchSpec:
-    given: dict[str, object] = {"working_folder": "/", "environment": {"PATH": os.environ["PATH"]}, **rest}
+    given: dict[str, object] = {"working_directory": "/", "environment": {"PATH": os.environ["PATH"]}, **rest}
     return LaunchSpec(arguments=arguments, **given)  # type: ignore[arg-type]
 
 
@@ -140,9 +140,9 @@ async def test_programs_can_start_and_end_while_the_host_has_many_open_files() -
     ("wrong", "named"),
     [
         (launch("/no/such/program"), "/no/such/program"),
-        (launch("true", working_folder="/no/such/folder"), "working directory"),
+        (launch("true", working_directory="/no/such/folder"), "working directory"),
         (launch("true", user="no-such-user"), "user no-such-user"),
-        (launch("true", working_folder="/no\nstarted"), "/no.*started"),
+        (launch("true", working_directory="/no\nstarted"), "/no.*started"),
         (launch("true", environment={"X": "y" * 200_000}), "limit"),
     ],
 )
@@ -349,12 +349,12 @@ async def test_launcher_helper_kills_programs_when_the_lease_expires(tmp_path: P
 
 HOST = """
 import asyncio, os, sys
-from quorate.adapters.process.launcher import Launch, Launcher
+from quorate.adapters.process.launcher import LaunchSpec, Launcher
 async def main():
     launcher = Launcher()
     async def grant(pid, ticks): print(pid, flush=True)
     words = ("sh", "-c", sys.argv[1])
-    await launcher.launch(Launch(arguments=words, working_folder="/", environment=dict(os.environ)), grant, print)
+    await launcher.launch(LaunchSpec(arguments=words, working_directory="/", environment=dict(os.environ)), grant, print)
     await asyncio.Event().wait()
 asyncio.run(main())
 """

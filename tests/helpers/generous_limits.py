@@ -12,17 +12,17 @@ import pytest
 
 GENEROUS_S: Final = 120.0
 LIMITS: Final = (
-    "api.app.ASK_LIMIT_S",
-    "api.handlers.can_run_handlers.FIRST_RESPONSE_TIMEOUT_S",
-    "api.handlers.can_run_handlers.OTHERS_TIMEOUT_S",
-    "api.listeners.identity.UNIDENTIFIED_LIMIT_S",
-    "api.listeners.unidentified_connections.HANDSHAKE_TIMEOUT_S",
+    "api.app.NODE_QUERY_TIMEOUT_S",
+    "api.handlers.preflight_handlers.FIRST_RESPONSE_TIMEOUT_S",
+    "api.handlers.preflight_handlers.OTHERS_TIMEOUT_S",
+    "api.listeners.identity.UNAUTHENTICATED_TIMEOUT_S",
+    "api.listeners.unauthenticated.HANDSHAKE_TIMEOUT_S",
     "cli.node_checks.NODES_TIMEOUT_S",
     "client.connection.FIRST_RESPONSE_TIMEOUT_S",
     "client.first_request.CONNECT_TIMEOUT_S",
     "client.joining.CONNECT_TIMEOUT_S",
     "client.links.CONNECT_TIMEOUT_S",
-    "start.ANSWER_LIMIT_S",
+    "start.RESPONSE_TIMEOUT_S",
 )
 DIRECTORIES: Final = tuple(Path(__file__).parents[1] / name for name in ("api", "cli", "client", "node", "web"))
 """The tests that talk to an API in their own process. Tests on real nodes need the real limits."""

@@ -15,8 +15,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
 
-from quorate.lab import cgroup, machine_disk, systemd_machine
-from quorate.lab import init_process
+from quorate.lab import cgroup, init_process, machine_disk, systemd_machine
 from quorate.lab.backends import SharedKernelBackend, base_environment, is_stopped, send_signal
 from quorate.lab.commands import ExecutionTarget
 from quorate.lab.ledger import Ledger, Process

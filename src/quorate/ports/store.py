@@ -10,7 +10,7 @@ A call can raise these errors. Each line says what the error means and what to d
     ├── StoreRefused        the store will never accept this request (too large, malformed); a bug in Quorate
     └── StoreAlarm          etcd has raised an alarm (NOSPACE, CORRUPT); an operator must act
 
-The adapter for etcd is in `adapters.etcd`, and the fake is in `twins.store_memory`.
+The adapter for etcd is in `adapters.etcd`, and the fake is in `fakes.store_memory`.
 """
 
 from __future__ import annotations

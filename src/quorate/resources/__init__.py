@@ -2,7 +2,7 @@
 
 A type's module is imported on first use, so a resource host loads only the types that it runs. `systemd:nginx` is the
 type of one systemd unit, and `ocf:heartbeat:nginx` that of one OCF agent. `ocf-replicated:heartbeat:redis` runs an
-agent as a promotable clone. Any other name is a custom type (`own_types`).
+agent as a promotable clone. Any other name is a custom type (`custom_types`).
 """
 
 from __future__ import annotations
@@ -78,7 +78,8 @@ def built_in_name(type_name: str) -> str:
 def find_type(type_name: str) -> type[ResourceType]:
     """Return the class of a type, given its name, its WSFC name or `module:Class`. Raise UnknownType.
 
-    This also imports the code of custom types, so only resource hosts and the CLI may call it for them (`own_types`).
+    This also imports the code of custom types, so only resource hosts and the CLI may call it for them
+    (`custom_types`).
     """
     if name := built_in_name(type_name):
         built_in: type[ResourceType] = _import_object(BUILT_IN[name])

@@ -31,7 +31,7 @@ LONGEST_CALLBACK_S = 0.5
 _PRODUCT = "/src/quorate/"
 _NO_SERVERS = ("cli/", "lab/", "client/", "node/setup/", "sdk/testing")
 """Commands for people have an event loop, too, but nothing else waits for it."""
-_ON_PURPOSE = ("resource_host/own_code", "resource_host/watchdog_thread")
+_ON_PURPOSE = ("resource_host/type_limits", "resource_host/watchdog_thread")
 """No code of a type may run while its processes are killed, or while the host waits to be frozen."""
 _DIRECTORIES_ON_DISKS = ("/var/lib/quorate/", "/var/log/quorate/", "/etc/quorate/")
 

@@ -52,7 +52,7 @@ from quorate.node.sentinel.privileges import PrivilegeDropper
 from quorate.node.config.paths import FilePaths
 paths = FilePaths(Path(sys.argv[1]))
 children = Children(paths.log, lambda _: None, lambda *_: None, lambda _: True, PrivilegeDropper(paths))
-children.keep("host-shared", tuple(sys.argv[2:]), 0.0)
+children.keep_running("host-shared", tuple(sys.argv[2:]), 0.0)
 signal.pause()
 """
 BELOW_A_SENTINEL = (sys.executable, "-P", "-c", _SENTINEL)

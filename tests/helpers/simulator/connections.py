@@ -1,6 +1,6 @@
 """Simulate the networks between nodes and the access to the database: who reaches whom, and when the database answers.
 
-The database is one linearizable engine (`twins.store_engine`). This module simulates only the access to the database.
+The database is one linearizable engine (`fakes.store_engine`). This module simulates only the access to the database.
 The leader of the database must be connected in both directions with a majority of the voters, and an election takes
 some time.
 """

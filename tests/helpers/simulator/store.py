@@ -1,6 +1,6 @@
 """Simulate the nodes' requests to the database, which can be answered late, never, or executed late (design §4 rule 8).
 
-The data of the database are in `twins.store_engine`. `media` decides which nodes reach the database.
+The data of the database are in `fakes.store_engine`. `media` decides which nodes reach the database.
 """
 
 from __future__ import annotations

@@ -26,7 +26,7 @@ program = Reexecutor(
     lambda answer: print(answer.problem, flush=True),
     lambda: os._exit(0),
 )
-program.wanted = ReplaceProgram(sys.argv[2], "request")
+program.pending = ReplaceProgram(sys.argv[2], "request")
 program.execute_pending()
 print("goes on with priority", os.sched_getparam(0).sched_priority)
 """

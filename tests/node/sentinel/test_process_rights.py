@@ -33,7 +33,7 @@ for folder in (paths.hosts, paths.console, paths.pki, paths.store, paths.run / "
     folder.mkdir(parents=True)
 (paths.pki / "node-ca.pem").write_text("authority")
 children = Children(paths.log, lambda _: None, lambda *_: None, lambda _: True, PrivilegeDropper(paths))
-children.keep(sys.argv[2], tuple(sys.argv[3:]), 0.0, essential=True)
+children.keep_running(sys.argv[2], tuple(sys.argv[3:]), 0.0, essential=True)
 children.reap(sys.argv[2], 0.0)
 """
 """Start one process as the sentinel does, and wait for its end."""

@@ -213,7 +213,7 @@ from pathlib import Path
 from quorate.node.sentinel.processes import Children
 children = Children(Path({str(tmp_path)!r}), lambda child: None, lambda child, status: None)
 for name in ("a", "b"):
-    children.keep(name, {SLEEPS!r}, 0.0)
+    children.keep_running(name, {SLEEPS!r}, 0.0)
 print(*children.running().values(), flush=True)
 signal.pause()
 """

@@ -1,4 +1,4 @@
-"""A subprocess that loads one resource type and prints its manifest. The daemon starts it (`own_types`)."""
+"""A subprocess that loads one resource type and prints its manifest. The daemon starts it (`custom_types`)."""
 
 from __future__ import annotations
 
