@@ -354,7 +354,8 @@ async def main():
     launcher = Launcher()
     async def grant(pid, ticks): print(pid, flush=True)
     words = ("sh", "-c", sys.argv[1])
-    await launcher.launch(LaunchSpec(arguments=words, working_directory="/", environment=dict(os.environ)), grant, print)
+    spec = LaunchSpec(arguments=words, working_directory="/", environment=dict(os.environ))
+    await launcher.launch(spec, grant, print)
     await asyncio.Event().wait()
 asyncio.run(main())
 """
