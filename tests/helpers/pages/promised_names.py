@@ -5,28 +5,39 @@
 
 from __future__ import annotations
 
+import dataclasses
+import importlib
 import inspect
 import json
+import pkgutil
 import re
 import sys
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, get_args
 
 import click
 import msgspec
 from pages.type_reference_page import PAGE
 
-from quorate import client
+from quorate import client, model, wire
 from quorate.api.openapi.document import openapi
 from quorate.cli.exit_statuses import Exit
 from quorate.cli.main import main
 from quorate.cli.old_names import translate
+from quorate.core.authority.messages import Unsettled
+from quorate.core.authority.timings import Timings
+from quorate.model.base import LocalValue, MutableState
 from quorate.model.common_properties import CLASSES
 from quorate.node.config.settings import Settings
+from quorate.node.sentinel.hand_over import ShutdownState
+from quorate.node.sentinel.heartbeat_sockets import HeartbeatSocket
+from quorate.node.sentinel.processes import ChildState
 from quorate.resources import BUILT_IN, find_manifest
 from quorate.schema.configuration import Configuration
 from quorate.sdk import application, author
+from quorate.wire.handles import Handle
+from quorate.wire.sentinel_channel import ToDaemon, ToSentinel
 
 LIST: Final = Path(__file__).parents[2] / "style/promised_names.json"
 BETWEEN_NODES: Final = re.compile(r"/v1/(join|keys|witness-\w+)")
@@ -42,7 +53,7 @@ def promised() -> Names:
 
 def current() -> Names:
     """Return the names that the product has now."""
-    places = (*_commands("quorate", main), *_api(), *_files(), *_python(), *_monitoring())
+    places = (*_commands("quorate", main), *_api(), *_files(), *_python(), *_monitoring(), *_encodings())
     return {place: set(names) for place, names in places}
 
 
@@ -110,6 +121,25 @@ def _files() -> Places:
         yield f"properties of a {kind.name}", [one.name for one in kind.settable]
     for name in BUILT_IN:
         yield f"type {name}", [one.name for one in find_manifest(name).properties]
+
+
+def _encodings() -> Places:
+    """Yield the tag and the encoded field names of all that nodes store, or send to each other or to their processes.
+
+    If you rename or move such a class, rename its key in the list. To rename a field, give it `field(name="old")`.
+    """
+    for package in (model, wire):
+        for found in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
+            module = importlib.import_module(found.name)
+            for name, kind in inspect.getmembers(module, inspect.isclass):
+                is_encoded = kind.__module__ == found.name and not issubclass(kind, LocalValue | MutableState)
+                if is_encoded and issubclass(kind, msgspec.Struct):
+                    tag = kind.__struct_config__.tag
+                    yield f"encoding {found.name}.{name}", (*kind.__struct_encode_fields__, *[f"tag={tag}"] * bool(tag))
+    # The sentinel encodes dataclasses, its messages with their class names.
+    messages = (*get_args(ToSentinel | ToDaemon), Timings, Unsettled)
+    for kind in (*messages, *get_args(Handle), ChildState, HeartbeatSocket, ShutdownState):
+        yield f"encoding of the sentinel's {kind.__name__}", [one.name for one in dataclasses.fields(kind)]
 
 
 def _python() -> Places:
