@@ -108,7 +108,7 @@ def test_repository_is_taken_only_after_a_confirmation_and_verify_names_its_back
     assert "question_not_answered" in line.run("postgresql", "take-repository", "db", status=2)
     answer(line, PLAN, PLAN)
     assert "writes to the repository" in line.run("postgresql", "take-repository", "db", "--yes")
-    assert "20261220F is verified" in line.run("postgresql", "backup", "--verify", "db")
+    assert "20261220F is verified" in line.run("postgresql", "verify", "db")
     assert [msgspec.convert(body, DatabaseJobRequest).action for _, _, body in line.world.controlled] == [
         "take",
         "verify",
@@ -147,4 +147,4 @@ def test_restore_stops_nothing_in_maintenance_or_beside_an_unmanaged_server(line
 
 def test_proposed_command_names_the_group(line: CommandLine) -> None:
     line.world.control_answers.append(ControlAnswer(0, problem="run `quorate postgresql backup GROUP`"))
-    assert "backup db`" in " ".join(line.run("postgresql", "backup", "--verify", "db", status=2).split())
+    assert "backup db`" in " ".join(line.run("postgresql", "verify", "db", status=2).split())

@@ -129,7 +129,7 @@ PREVIEWS: dict[str, tuple[str, ...]] = {
     "apply -f CONFIGURATION": ("group web: more comes online on node1",),
     "token revoke TOKEN": (),
     "resource type register TYPE": (),
-    "resource type register --remove own": (),
+    "resource type unregister own": (),
     "history revert REVISION": (),
     "incident note 55 text": (),
     "cluster operations --cancel OPERATION": (f"group spare stays on node2: {OWN_USER} cancelled the move",),

@@ -47,7 +47,7 @@ def scenario() -> Iterator[Scenario]:
 
 
 def test_restore_on_a_standby_after_a_rehearsal_has_all_rows_of_production(scenario: Scenario) -> None:
-    print(run_long(scenario.lab, "postgresql", "backup", "--verify", "db"))
+    print(run_long(scenario.lab, "postgresql", "verify", "db"))
     create(scenario, "trial", f"data_folder={PARENT}/trial", "port=5433")
     print(run_long(scenario.lab, *RESTORE, "trial"))
     spoil = "psql -h 127.0.0.1 -p 5433 -U postgres -c 'UPDATE written SET number = 666' -c 'SELECT pg_switch_wal()'"

@@ -244,7 +244,7 @@ def test_history_shows_versions_but_no_code_and_reverts_a_replacement(line: Comm
     assert "WellBehaved" not in shown
     line.run("history", "revert", newest)
     assert line.world.view.registered_types["own"].record.code == CODE
-    assert line.run("resource", "type", "register", "--remove", "own") == "own: unregistered\n"
+    assert line.run("resource", "type", "unregister", "own") == "own: unregistered\n"
     line.run("history", "revert", json.loads(line.run("history", "list", "--json"))["changes"][0]["id"])
     assert line.world.view.registered_types["own"].record.code == CODE
 

@@ -33,7 +33,7 @@ def test_each_failure_that_a_command_causes_is_ended_by_its_opposite() -> None:
                 "cut --heal",
                 lambda: {cut.sender for cut in backend.partitions()} == {machine.name},
             ),
-            ("freeze 1", "freeze --off 1", lambda: backend.is_frozen(machine)),
+            ("power freeze 1", "power thaw 1", lambda: backend.is_frozen(machine)),
             ("disk 1 away", "disk 1 back", lambda: not has_storage()),
             ("power off 1", "power on 1 --bare", lambda: not backend.is_on(machine)),
         )

@@ -91,7 +91,8 @@ def certificate(session: Session, name: str, role: str, days: int, folder: str) 
 
     say(f"{name} can use cluster {issued.cluster} with the role {role} until {plain_time(issued.expires_at)} UTC")
     say(
-        f"next: copy the folder {directory_path} to ~/.config/quorate/profiles on the machine of {name}, then delete "
+        f"next: copy the directory {directory_path} to ~/.config/quorate/profiles on the machine of {name}, "
+        "then delete "
         f"it here"
     )
 

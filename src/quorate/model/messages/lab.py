@@ -154,7 +154,7 @@ PROBLEMS: Final[Messages] = {
     "machine_already_frozen": Message(
         "{machine} is already frozen",
         cause="The processes of a frozen machine do not run.",
-        remedy="let the machine run again: quorate lab freeze --off {machine}",
+        remedy="let the machine run again: quorate lab power thaw {machine}",
     ),
     "machine_named_twice": Message(
         "the connection of {machine} with itself cannot be cut",
@@ -179,7 +179,7 @@ PROBLEMS: Final[Messages] = {
     "machine_frozen": Message(
         "{machine} is frozen, so no command can run on it",
         cause="The processes of a frozen machine do not run.",
-        remedy="let the machine run again first: quorate lab freeze --off {machine}",
+        remedy="let the machine run again first: quorate lab power thaw {machine}",
     ),
     "machines_not_connected": Message(
         "no chosen network connects {sender} and {receiver}",

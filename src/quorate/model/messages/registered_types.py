@@ -10,7 +10,7 @@ PROBLEMS: Final[Messages] = {
     "too_many_types": Message(
         "a cluster can have at most {most} registered resource types",
         cause="Every node keeps the code of all registered types in its memory.",
-        remedy="remove a type that you do not need: quorate resource type register --remove TYPE",
+        remedy="remove a type that you do not need: quorate resource type unregister TYPE",
         status=409,
     ),
     "type_built_in": Message(

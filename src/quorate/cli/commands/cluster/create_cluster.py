@@ -244,7 +244,7 @@ def _say_timings(profile: str) -> None:
 
     timings = PROFILES[profile]
     say(
-        f"profile {profile}: a takeover takes up to {timings.takeover_bound_s:.1f} s; a node that stands still for "
+        f"profile {profile}: a takeover takes up to {timings.takeover_bound_s:.1f} s; a node that stalls for "
         f"{timings.lease_s:g} s counts as lost"
     )
     if timings.lease_s < VIRTUAL_LEASE_S and is_virtual_machine():

@@ -27,30 +27,24 @@ def postgresql() -> None:
 @click.argument("group", metavar="GROUP")
 @click.option("--full", is_flag=True, help="Take a full backup: copy all files, not only those that have changed.")
 @click.option("--list", "lists", is_flag=True, help="List the existing backups instead.")
-@click.option("--verify", is_flag=True, help="Verify the newest backup with a test restore instead.")
 @reads
-def backup(session: Session, group: str, full: bool, lists: bool, verify: bool) -> None:
-    r"""Take a backup now, list the backups, or verify one.
+def backup(session: Session, group: str, full: bool, lists: bool) -> None:
+    r"""Take a backup now, or list the backups.
 
     The command waits until the backup is complete. The backup continues if you interrupt the command.
-
-    With --verify, the primary's node restores the newest backup with all commits into a scratch directory. It starts
-    this copy without a network or archiving, reads all tables, and deletes it. The property `verify_schedule` does the
-    same on a schedule.
 
     \b
     Examples:
       quorate postgresql backup db --full
       quorate postgresql backup --list db
-      quorate postgresql backup --verify db
     """
     from quorate.cli.database_jobs import owner_of, run_job
     from quorate.model.resources.database_jobs import DatabaseJobRequest
     from quorate.output.page import Page, Section, Table
 
-    chosen_flag(lists=lists, verify=verify, full=full)
+    chosen_flag(lists=lists, full=full)
     request = DatabaseJobRequest(
-        group=group, id=secrets.token_hex(4), action="list" if lists else "verify" if verify else "backup", is_full=full
+        group=group, id=secrets.token_hex(4), action="list" if lists else "backup", is_full=full
     )
     job = run_job(session, owner_of(session, group), request)
     if session.as_json:
@@ -61,10 +55,31 @@ def backup(session: Session, group: str, full: bool, lists: bool, verify: bool) 
             for one in job.backups
         )
         print_page(Page((Section(table=Table(("backup", "kind", "ended", "version", "timeline", "database"), rows)),)))
-    elif verify:
-        say(f"{group}: backup {job.backups[0].name} is verified, with all commits up to {_time_text(job.archived_s)}")
     else:
         say(f"{group}: backup {job.backups[-1].name} is complete")
+
+
+@postgresql.command()
+@click.argument("group", metavar="GROUP")
+@reads
+def verify(session: Session, group: str) -> None:
+    r"""Prove that the newest backup can be restored.
+
+    The primary's node restores it with all commits into a scratch directory. It starts this copy without a network or
+    archiving, reads all tables, and deletes it. The property `verify_schedule` does the same on a schedule.
+
+    \b
+    Example:
+      quorate postgresql verify db
+    """
+    from quorate.cli.database_jobs import owner_of, run_job
+    from quorate.model.resources.database_jobs import DatabaseJobRequest
+
+    request = DatabaseJobRequest(group=group, id=secrets.token_hex(4), action="verify")
+    job = run_job(session, owner_of(session, group), request)
+    if session.as_json:
+        return session.print_json(job)
+    say(f"{group}: backup {job.backups[0].name} is verified, with all commits up to {_time_text(job.archived_s)}")
 
 
 @postgresql.command("take-repository")
@@ -233,13 +248,13 @@ def restore(
         try:
             job = run_job(session, node, request)
         except KeyboardInterrupt:
-            say(f"The database is unchanged. {node} finishes the folder *.restored-{request.id}; delete it.", err=True)
+            say(f"The database is unchanged. {node} finishes *.restored-{request.id}; delete that directory.", err=True)
             raise
     if session.as_json and (session.preview or folder_only):
         return session.print_json(job)
     if (found := job.found) is None:
         say("A running primary would first archive its newest commits.")
-        say(f"{node} would restore backup {job.backups[0].name} and its archive into a new folder.")
+        say(f"{node} would restore backup {job.backups[0].name} and its archive into a new directory.")
         return None if folder_only else say(f"Group {group} would then stop, and start on {node} with these data.")
     if not session.as_json:
         say(f"{node} has restored backup {found.backup} and its archive into {found.folder}")

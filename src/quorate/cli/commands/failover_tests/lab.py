@@ -201,25 +201,40 @@ def status(name: str, as_json: bool) -> None:
 
 
 @lab.command()
-@click.argument("state", type=click.Choice(["off", "on"]))
+@click.argument("state", type=click.Choice(["off", "on", "freeze", "thaw"]))
 @click.argument("node")
 @click.option("--bare", is_flag=True, help="With `on`: start the machine, but not its cluster node.")
+@click.option(
+    "--process",
+    "role",
+    type=click.Choice(ROLES),
+    help="With `freeze`: freeze only this process of the node. The networks of the node stay connected.",
+)
 @_name_option
-def power(name: str, state: str, node: str, bare: bool) -> None:
-    r"""Cut the power of a node, or boot it again.
+def power(name: str, state: str, node: str, bare: bool, role: str | None) -> None:
+    r"""Power a node off or on, or freeze it.
 
     In a lab with namespaces, a node that is powered off loses the data that it has not synced to its disk.
+
+    A frozen node is like a paused virtual machine: its processes stop running, and its networks are disconnected.
 
     \b
     Examples:
       quorate lab power off 2
       quorate lab power on 2
+      quorate lab power freeze 2
+      quorate lab power thaw 2
     """
+    refuse_options(f"with `{state}`", *["bare"] * (state != "on"), *["role"] * (state != "freeze"))
+    found = Lab.find(name)
     if state == "on":
-        Lab.find(name).power_on(node, None if bare else ("quorate",))
+        found.power_on(node, None if bare else ("quorate",))
+    elif state == "off":
+        found.power_off(node)
+    elif state == "freeze":
+        found.freeze(node, role)
     else:
-        refuse_options("with `off`", "bare")
-        Lab.find(name).power_off(node)
+        found.unfreeze(node)
 
 
 @lab.command()
@@ -229,6 +244,10 @@ def power(name: str, state: str, node: str, bare: bool) -> None:
 @click.option("--heal", is_flag=True, help="Restore all connections that were cut.")
 @click.option("--one-way", is_flag=True, help="Drop only packets from ONE to OTHER.")
 @click.option(
+    "--delay", type=click.IntRange(0), metavar="MS", help="Only delay the packets that the virtual machine ONE sends."
+)
+@click.option("--loss", type=click.FloatRange(0, 100), metavar="PERCENT", help="With --delay: also drop packets.")
+@click.option(
     "--network",
     "networks",
     multiple=True,
@@ -237,19 +256,36 @@ def power(name: str, state: str, node: str, bare: bool) -> None:
 )
 @_name_option
 def cut(
-    name: str, one: str | None, other: str | None, cuts_all: bool, heal: bool, one_way: bool, networks: tuple[str, ...]
+    name: str,
+    one: str | None,
+    other: str | None,
+    cuts_all: bool,
+    heal: bool,
+    one_way: bool,
+    delay: int | None,
+    loss: float | None,
+    networks: tuple[str, ...],
 ) -> None:
-    r"""Partition the network, or heal all partitions.
+    r"""Partition the network, heal all partitions, or delay packets.
 
     All packets between ONE and OTHER are lost, without an error. OTHER is a node, `client` for the client machine, or
     `others` for all other machines. Only root can cut connections, in a lab that root has created.
+
+    A delay lasts until the machine boots again, or until you set it to 0.
 
     \b
     Examples:
       quorate lab cut 1 2 --network a
       quorate lab cut --all
       quorate lab cut --heal
+      quorate lab cut 2 --delay 50 --loss 5
     """
+    if delay is not None:
+        refuse_options("with --delay", "other", "cuts_all", "heal", "one_way")
+        found = Lab.find(name)
+        found.virtual.delay(found.machine(required(one, "ONE")), parse_networks(networks), delay, loss or 0)
+        return
+    refuse_options("without --delay", "loss")
     if heal:
         refuse_options("with --heal", "one", "other", "cuts_all", "one_way", "networks")
         Lab.find(name).heal()
@@ -287,60 +323,6 @@ def disk(name: str, node: str, disks: tuple[str, ...], what: str) -> None:
         return
     for one in required(disks or None, "DISK"):
         found.virtual.set_failing(found.machine(node), one, failing=what == "fail")
-
-
-@lab.command()
-@click.argument("node")
-@click.argument("milliseconds", type=click.IntRange(0))
-@click.option(
-    "--loss", type=click.FloatRange(0, 100), default=0, metavar="PERCENT", help="Also drop this share of the packets."
-)
-@click.option(
-    "--network",
-    "networks",
-    multiple=True,
-    type=_NETWORK,
-    help="Delay packets on this network only. Repeat the option for more networks. Default: all networks.",
-)
-@_name_option
-def delay(name: str, node: str, milliseconds: int, loss: float, networks: tuple[str, ...]) -> None:
-    r"""Delay or drop the packets that a virtual machine sends.
-
-    The delay lasts until the machine boots again, or until you set it to 0.
-
-    \b
-    Example:
-      quorate lab delay 2 50 --loss 5
-    """
-    found = Lab.find(name)
-    found.virtual.delay(found.machine(node), parse_networks(networks), milliseconds, loss)
-
-
-@lab.command()
-@click.argument("node")
-@click.option(
-    "--process",
-    "role",
-    type=click.Choice(ROLES),
-    help="Freeze only this process of the node. The networks of the node stay connected.",
-)
-@click.option("--off", is_flag=True, help="Let the frozen node run again.")
-@_name_option
-def freeze(name: str, node: str, role: str | None, off: bool) -> None:
-    r"""Freeze a node, like a paused virtual machine.
-
-    All processes of the node stop running, and its networks are disconnected.
-
-    \b
-    Examples:
-      quorate lab freeze 2
-      quorate lab freeze --off 2
-    """
-    if off:
-        refuse_options("with --off", "role")
-        Lab.find(name).unfreeze(node)
-    else:
-        Lab.find(name).freeze(node, role)
 
 
 @lab.command()

@@ -54,20 +54,18 @@ def show_type(session: Session, name: str) -> None:
 
 
 @resource_type.command("register")
-@click.argument("file", metavar="FILE|TYPE")
-@click.option("--remove", is_flag=True, help="Unregister TYPE on all nodes. No resource may have this type.")
+@click.argument("file")
 @changes
-def register_type(session: Session, file: str, remove: bool) -> None:
-    r"""Register, replace or remove your own resource type.
+def register_type(session: Session, file: str) -> None:
+    r"""Register or replace your own resource type.
 
     FILE is a Python file with the name of the type. Its code runs as root on every node. The command returns when all
     nodes that are up have the type. Other nodes get it when they start or join. A running resource uses a new version
     at its next start.
 
     \b
-    Examples:
+    Example:
       quorate resource type register ./static_site.py
-      quorate resource type register --remove static_site
     """
     from pathlib import Path
 
@@ -75,8 +73,6 @@ def register_type(session: Session, file: str, remove: bool) -> None:
     from quorate.model.resources.registered_type import MAX_CODE_BYTES
     from quorate.schema.resource_types import TypeCode
 
-    if remove:
-        session.finish(session.change("DELETE", "resource-types", file), "unregistered")
     path = Path(file)
     if path.suffix != ".py":
         raise Refused([error("type_file_name", file=quoted(file))])
@@ -92,6 +88,21 @@ def register_type(session: Session, file: str, remove: bool) -> None:
     if not session.preview:
         session.wait_s = session.timeout_s  # the next command usually needs the type
     session.finish(session.change("PUT", "resource-types", path.stem, body=request), "registered")
+
+
+@resource_type.command("unregister")
+@click.argument("name", metavar="TYPE")
+@changes
+def unregister_type(session: Session, name: str) -> None:
+    r"""Remove a registered resource type from all nodes.
+
+    No resource may have this type.
+
+    \b
+    Example:
+      quorate resource type unregister static_site
+    """
+    session.finish(session.change("DELETE", "resource-types", name), "unregistered")
 
 
 @resource_type.command("check")
