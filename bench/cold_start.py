@@ -102,7 +102,7 @@ def main() -> None:
         scenario = scenarios[-1]
         report_runs(f"from nothing to three nodes that can run groups [{profile}]", up_s, "s", 4.0)
         report_runs(f"from nothing to three votes [{profile}]", voting_s, "s", 9.0)
-        scenario.make_group(failback=False)
+        scenario.create_group(failback=False)
         start_s = server_start_ms() / 1000
         report_runs(f"join of a node to an idle cluster [{profile}]", joins(scenario, options.runs), "s", 1.5)
         values = cold(scenario, options.runs, start_s)

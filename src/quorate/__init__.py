@@ -3,6 +3,6 @@
 import os
 
 if not hasattr(os, "pidfd_open"):
-    from quorate.missing_calls import add_missing_calls
+    from quorate._compat import add_missing_calls
 
     add_missing_calls()

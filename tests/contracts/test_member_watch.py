@@ -98,7 +98,7 @@ async def test_member_whose_data_differ_from_the_majority_is_reported_and_not_tr
             await watch.check()
             assert watch.trusted
             context.urls = {1: own}
-            watch.process(os.getppid())
+            watch.set_pid(os.getppid())
             await watch.check()
             assert watch.trusted, "there is nobody to compare with"
     assert not await remedy(world, "store_member_fails")

@@ -16,7 +16,7 @@ from quorate.runtime.child_programs import ChildProgram
 FAULTS = {
     "waits for a disk": "write_file(folder / 'note', b'')",
     "waits for the disk of": "(folder / 'var/lib/quorate/note').write_text('')",
-    "waits for a program": "ChildProgram(['true'], limit_s=10).run_blocking()",
+    "waits for a program": "ChildProgram(['true'], timeout_s=10).run_blocking()",
     "waits for a pause": "time.sleep(0)",
     "of processor time": "end_s = time.thread_time() + 0.06\n    while time.thread_time() < end_s: pass",
 }

@@ -129,7 +129,7 @@ def test_states_become_text_in_one_place() -> None:
     """`readable` gives people the word of the API. Other code must not choose words of its own."""
     sources = (ROOT / "src").rglob("*.py")
     found = [path.name for path in sources if re.search(r"""replace\(["']_["'], ["'] ["']\)""", path.read_text())]
-    assert found == ["shown_text.py"]
+    assert found == ["formatting.py"]
 
 
 def test_systemd_waits_longer_than_a_clean_stop_of_a_node_takes() -> None:

@@ -64,7 +64,7 @@ def test_bytes_that_are_no_host_command_are_refused(data: bytes) -> None:
 
 
 def test_holdings_messages_are_read_as_sent_and_invalid_lines_are_refused() -> None:
-    messages: list[handles.HoldingMessage] = [
+    messages: list[handles.HandleMessage] = [
         handles.Register(1, "shared", "r", handles.ProcessHandle(12, 34)),
         handles.Release(2, "shared", "r", handles.AddressHandle(2, "192.0.2.1", 24)),
         handles.Answer(2, granted=False, detail="no lease"),

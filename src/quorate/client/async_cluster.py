@@ -96,9 +96,9 @@ class AsyncPendingChange:
                 ChangeResponse,
                 query={**request.query, "follow": self.response.id, "wait_s": f"{part_s:g}"},
                 body=request.body,
-                limit_s=RESPONSE_TIMEOUT_S + part_s,
+                timeout_s=RESPONSE_TIMEOUT_S + part_s,
                 changes=False,
-                patience_s=left_s,
+                retry_for_s=left_s,
             )
             if self.response.outcome == "pending" and part_s == left_s:
                 name = self.response.name
@@ -243,7 +243,7 @@ class AsyncCluster:
         `path` has the parts of the route after `/v1`, and `kind` is the type of the response in `quorate.schema`. The
         request times out after `timeout_s` seconds.
         """
-        return await self._connection.send("GET", path_of(*path), kind, query=query, limit_s=timeout_s, changes=False)
+        return await self._connection.send("GET", path_of(*path), kind, query=query, timeout_s=timeout_s, changes=False)
 
     async def change(
         self,
@@ -286,8 +286,8 @@ class AsyncCluster:
             ChangeResponse,
             query=request.query if wait_s is None else {**request.query, "wait_s": f"{wait_s:g}"},
             body=request.body,
-            limit_s=RESPONSE_TIMEOUT_S + (wait_s or 0.0),
-            is_repeatable="change_id" in request.query,
+            timeout_s=RESPONSE_TIMEOUT_S + (wait_s or 0.0),
+            is_idempotent="change_id" in request.query,
             changes="preview" not in request.query,
         )
         return AsyncPendingChange(self._connection, request, response)
@@ -305,4 +305,4 @@ class AsyncCluster:
 
         The request is never retried. `fetch` describes the parameters.
         """
-        return await self._connection.send(method, path_of(*path), kind, query=query, body=body, limit_s=timeout_s)
+        return await self._connection.send(method, path_of(*path), kind, query=query, body=body, timeout_s=timeout_s)

@@ -151,19 +151,19 @@ class Connection:
         *,
         query: Mapping[str, str] | None = None,
         body: Value | Mapping[str, object] | None = None,
-        limit_s: float = RESPONSE_TIMEOUT_S,
-        is_repeatable: bool = False,
+        timeout_s: float = RESPONSE_TIMEOUT_S,
+        is_idempotent: bool = False,
         changes: bool = True,
-        patience_s: float | None = None,
+        retry_for_s: float | None = None,
     ) -> V:
         """Send a request, and return the decoded response. Raise Refused or CallFailed.
 
-        `is_repeatable` says that the cluster makes the change only once, however often it gets the request. `changes`
+        `is_idempotent` says that the cluster makes the change only once, however often it gets the request. `changes`
         is false if the request is read-only.
         """
         content = encode(body) if body is not None else None
-        request = Request(method=method, path=path, query=query or {}, content=content, timeout_s=limit_s)
-        attempts = _Attempts(self._retry_for_s if patience_s is None else patience_s)
+        request = Request(method=method, path=path, query=query or {}, content=content, timeout_s=timeout_s)
+        attempts = _Attempts(self._retry_for_s if retry_for_s is None else retry_for_s)
         while True:
             node = await self._reach(attempts)
             try:
@@ -174,7 +174,7 @@ class Connection:
                 failure: CallFailed = NoConnection([no_connection(str(loss), [node.endpoint])])
                 if changes and loss.was_sent:
                     failure = OutcomeUnknown([error("answer_lost", receiver=node.endpoint.label, problem=loss)])
-                    if not is_repeatable:
+                    if not is_idempotent:
                         raise failure from loss
                 attempts.add(failure)
                 # A closed connection may just have been stale, so the same node is tried once more.
@@ -187,7 +187,7 @@ class Connection:
             except Unavailable as problem:
                 attempts.add(problem)
             except OutcomeUnknown as problem:
-                if response.status != 504 or not is_repeatable:
+                if response.status != 504 or not is_idempotent:
                     raise
                 attempts.add(problem)
             else:

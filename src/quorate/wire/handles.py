@@ -87,7 +87,7 @@ class OtherHandle:
     resource: str
 
 
-Holding = (
+Handle = (
     ProcessHandle
     | CgroupHandle
     | AddressHandle
@@ -106,7 +106,7 @@ class Register:
     request_id: int
     host: str
     resource_id: str
-    holding: Holding
+    holding: Handle
 
 
 @dataclass(frozen=True, slots=True)
@@ -116,7 +116,7 @@ class Release:
     request_id: int
     host: str
     resource_id: str
-    holding: Holding
+    holding: Handle
 
 
 @dataclass(frozen=True, slots=True)
@@ -128,14 +128,14 @@ class Answer:
     detail: str = ""
 
 
-HoldingMessage = Register | Release | Answer
+HandleMessage = Register | Release | Answer
 
 
 class BadHandleMessage(Exception):
     """Raised if a received line violates the protocol. The connection must be closed."""
 
 
-def holding_to_json(holding: Holding) -> dict[str, object]:
+def holding_to_json(holding: Handle) -> dict[str, object]:
     """Serialize a handle as a JSON object, for messages and for the sentinel's list on disk."""
     match holding:
         case ProcessHandle():
@@ -156,7 +156,7 @@ def holding_to_json(holding: Holding) -> dict[str, object]:
             return {"kind": "other", **asdict(holding)}
 
 
-def holding_from_json(value: object) -> Holding:
+def holding_from_json(value: object) -> Handle:
     """Parse the output of `holding_to_json`. Raises BadHandleMessage."""
     match value:
         case {"kind": "process", "pid": int(pid), "start_time_ticks": int(ticks)}:
@@ -184,12 +184,12 @@ def holding_from_json(value: object) -> Holding:
             raise BadHandleMessage(f"not a holding: {value!r}")
 
 
-def encode(message: HoldingMessage) -> bytes:
+def encode(message: HandleMessage) -> bytes:
     """Return a message as one line of JSON."""
     return json.dumps(_to_json(message), separators=(",", ":")).encode() + b"\n"
 
 
-def _to_json(message: HoldingMessage) -> dict[str, object]:
+def _to_json(message: HandleMessage) -> dict[str, object]:
     match message:
         case Answer():
             return {"op": "answer", **asdict(message)}
@@ -203,7 +203,7 @@ def _to_json(message: HoldingMessage) -> dict[str, object]:
             }
 
 
-def decode(line: bytes) -> HoldingMessage:
+def decode(line: bytes) -> HandleMessage:
     """Return the message in a line of JSON. Raises BadHandleMessage."""
     try:
         value = json.loads(line)
@@ -236,7 +236,7 @@ class LineSplitter:
         """True if the end of a message is still missing."""
         return bool(self._rest)
 
-    def feed(self, data: bytes) -> list[HoldingMessage]:
+    def feed(self, data: bytes) -> list[HandleMessage]:
         """Add received bytes and return the messages that are now complete. Raises BadHandleMessage."""
         *lines, self._rest = (self._rest + data).split(b"\n")
         if len(self._rest) > LINE_LIMIT_BYTES:

@@ -308,7 +308,7 @@ def test_group_is_reported_as_stopped_only_when_all_its_resources_have_ended() -
     host.settle()
     assert host.status is not None
     assert host.status.stopped
-    assert host.fact.number == 2
+    assert host.status.number == 2
 
 
 def test_resource_restarts_after_the_loss_of_its_resource_host() -> None:

@@ -104,7 +104,7 @@ def test_incident_of_a_lost_node_lasts_from_its_last_heartbeat_to_the_last_start
         (1760, "n1", "group g is online"),
     ]
     assert incident.began_s == WALL_S + 9.5
-    assert not seen.book.under_way
+    assert not seen.book.in_progress
 
 
 @pytest.mark.parametrize("wrong_s", [-300.0, 0.0, 300.0])

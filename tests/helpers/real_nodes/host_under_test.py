@@ -20,7 +20,7 @@ from own_user import OWN_USER
 from quorate.adapters.program_cgroups import Controller, LimitsUnavailable, find_controllers
 from quorate.model.resources.properties import PropertyValue
 from quorate.runtime.own_programs import python_module
-from quorate.wire.handles import Answer, Holding, LineSplitter, Register, Release
+from quorate.wire.handles import Answer, Handle, LineSplitter, Register, Release
 from quorate.wire.handles import encode as encode_handle
 from quorate.wire.host_channel import (
     Command,
@@ -186,7 +186,7 @@ class SentinelEnd:
 
     def __init__(self, path: Path, *, grants: bool = True) -> None:
         self.grants = grants
-        self.held: list[Holding] = []
+        self.held: list[Handle] = []
         self._listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self._listener.bind(str(path))
         self._listener.listen()

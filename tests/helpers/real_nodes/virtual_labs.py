@@ -77,9 +77,9 @@ class Machines:
             check=False,
         )
 
-    def run(self, number: int | str, script: str, *, text: str = "", limit_s: float = TIMEOUT_S) -> str:
+    def run(self, number: int | str, script: str, *, text: str = "", timeout_s: float = TIMEOUT_S) -> str:
         """Run a script as `attempt` does. Fail if it fails, and return its output."""
-        done = self.attempt(number, script, text=text, timeout_s=limit_s)
+        done = self.attempt(number, script, text=text, timeout_s=timeout_s)
         assert done.returncode == 0, f"{script} on {number}: status {done.returncode}: {done.stdout}{done.stderr}"
         return done.stdout
 

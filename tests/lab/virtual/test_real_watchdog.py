@@ -121,7 +121,7 @@ def test_upgrade_in_place_keeps_the_group_and_hands_the_armed_watchdog_over(
 ) -> None:
     machines.copy(1, build_package(tmp_path, "0.2", "--local"), "/root/new.deb")
     started, boot = beacons.add("upgraded", 1, proof="watchdog"), machines.boot_id(1)
-    machines.run(1, "dpkg -i /root/new.deb; sync", limit_s=180)
+    machines.run(1, "dpkg -i /root/new.deb; sync", timeout_s=180)
     machines.quorate("node", "upgrade", "node1", "--wait")
     (sentinel,) = machines.lab.status()[0][0].processes["sentinel"]
     assert machines.run(1, f"cat /proc/{sentinel}/cmdline").startswith("/usr/lib/quorate/0.2/")

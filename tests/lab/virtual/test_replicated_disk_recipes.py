@@ -99,7 +99,7 @@ def test_client_of_the_nfs_server_writes_on_through_a_move(machines: Machines) -
 
     machines.quorate("group", "move", "files", "--wait")
 
-    machines.run(3, "echo after | dd of=/mnt/file conv=fsync,notrunc oflag=append", limit_s=180)
+    machines.run(3, "echo after | dd of=/mnt/file conv=fsync,notrunc oflag=append", timeout_s=180)
     assert machines.run(until_protected(machines, "files"), "cat /srv/files/public/file") == "before\nafter\n"
 
 
@@ -123,7 +123,7 @@ def test_mariadb_and_the_nfs_server_lose_nothing_with_the_power_of_their_node(ma
     machines.until("MariaDB answers again", lambda: machines.attempt(3, SQL, text="select 1").returncode == 0, 180)
     committed = {word for word in machines.run(3, "cat /run/committed").splitlines() if word.isdigit()}
     promises.check_nothing_lost(committed - set(machines.run(3, SQL, text="select id from sale").split()))
-    assert machines.run(3, "dd if=/mnt/file iflag=direct; umount /mnt", limit_s=180) == "before\nafter\n"
+    assert machines.run(3, "dd if=/mnt/file iflag=direct; umount /mnt", timeout_s=180) == "before\nafter\n"
     machines.lab.power_on(owner)
     until_protected(machines, "db")
 

@@ -26,6 +26,7 @@ from quorate.model.base import Value, decode, encode, replace
 from quorate.model.cluster.membership import CoordinatorRecord, MemberRecord
 from quorate.model.cluster.nodes import NodeSpec
 from quorate.model.records import KeyValue, Position, Put, WatchEvent
+from quorate.model.resources.probation import digest_of
 from quorate.model.resources.workload import (
     Assignment,
     GroupIntent,
@@ -124,7 +125,10 @@ class Node:
             f"{keys.ASSIGNMENT}g": self.assignment,
         }
         if self.spent is not None:
-            resources = {"server": ResourceStatus(state="online", restarts=self.spent)}
+            server = written[f"{keys.SPEC_RESOURCE}server"]
+            assert isinstance(server, ResourceSpec)
+            proven = (digest_of(server),)
+            resources = {"server": ResourceStatus(state="online", restarts=self.spent, proven_digests=proven)}
             said = GroupStatus(group="g", incarnation="2.a", number=4, resources=resources, intent=99)
             written[keys.status_group(2, "g")] = said
         items = [KeyValue(key, encode(value), 10 + n, 10 + n) for n, (key, value) in enumerate(written.items())]

@@ -34,7 +34,7 @@ from quorate.runtime.clock import boot_time_s
 from quorate.wire.handles import (
     AddressHandle,
     CgroupHandle,
-    Holding,
+    Handle,
     ProcessHandle,
     UnitHandle,
 )
@@ -73,7 +73,7 @@ class Freezer:
         self._frozen_at: float | None = None
         self._kept: dict[str, tuple[str, ...]] = {}
         """The resources of each group that stays frozen."""
-        self._terminating: dict[Holding, int] = {}
+        self._terminating: dict[Handle, int] = {}
         """The handles being terminated, each with a descriptor that becomes readable when it is time to retry."""
         self._removed: set[AddressHandle] = set()
         self._lost_routes: list[StaticRoute] = []
@@ -167,12 +167,12 @@ class Freezer:
         self._exclude([held for held in self._kept_handles() if not self._freeze(held, inside)])
         self._terminate_others([held for held in self._handles.held if isinstance(held, _PROGRAMS)])
 
-    def _exclude(self, handles: Iterable[Holding]) -> None:
+    def _exclude(self, handles: Iterable[Handle]) -> None:
         """Exclude the groups of these handles from the suspension."""
         resources = {self._handles.resources.get(held) for held in handles}
         self._kept = {group: own for group, own in self._kept.items() if resources.isdisjoint(own)}
 
-    def _freeze(self, held: Holding, inside: set[int]) -> bool:
+    def _freeze(self, held: Handle, inside: set[int]) -> bool:
         """Freeze a handle that is outside the frozen cgroup. Return False if it must be terminated instead."""
         match held:
             case AddressHandle():
@@ -206,11 +206,11 @@ class Freezer:
             with contextlib.closing(RouteSocket()) as route:
                 self._removed.update(held for held in addresses if route.delete_address(_on_interface(held)))
 
-    def _kept_handles(self) -> list[Holding]:
+    def _kept_handles(self) -> list[Handle]:
         kept = {resource for resources in self._kept.values() for resource in resources}
         return [held for held in self._handles.held if self._handles.resources.get(held) in kept]
 
-    def _terminate_others(self, handles: Iterable[Holding]) -> None:
+    def _terminate_others(self, handles: Iterable[Handle]) -> None:
         """Start terminating those of these handles that do not stay frozen."""
         kept = set(self._kept_handles())
         for held in in_termination_order(handles):
@@ -219,7 +219,7 @@ class Freezer:
                 if descriptor >= 0:
                     self._terminating[held] = descriptor
 
-    def _is_due(self, held: Holding, descriptor: int) -> bool:
+    def _is_due(self, held: Handle, descriptor: int) -> bool:
         poll = select.poll()
         poll.register(descriptor, select.POLLIN)
         if not poll.poll(0):

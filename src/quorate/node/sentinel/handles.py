@@ -39,7 +39,7 @@ from quorate.wire.handles import (
     BadHandleMessage,
     CgroupHandle,
     FileSystemHandle,
-    Holding,
+    Handle,
     NetworkFileSystemHandle,
     OtherHandle,
     ProcessHandle,
@@ -62,11 +62,11 @@ class HandleRegistry:
         self._path = path
         self._boot_id = boot_id
         self._agents = agents
-        self._waiting_agents: set[Holding] = set()
+        self._waiting_agents: set[Handle] = set()
         self.incarnation = ""
         self.same_boot = False
-        self.held: dict[Holding, str] = {}
-        self.resources: dict[Holding, str] = {}
+        self.held: dict[Handle, str] = {}
+        self.resources: dict[Handle, str] = {}
         """The ID of the resource that uses each handle, as far as this sentinel knows."""
         self._batching = self._dirty = False
         self._read()
@@ -107,7 +107,7 @@ class HandleRegistry:
         if self._dirty:
             self._write()
 
-    def add(self, handle: Holding, host: str, resource: str = "") -> None:
+    def add(self, handle: Handle, host: str, resource: str = "") -> None:
         """Add a handle before a resource host starts or adds it. Raises OSError if the list cannot be written."""
         if isinstance(handle, FileSystemHandle):
             clear_shutdown_markers(handle.number)
@@ -115,7 +115,7 @@ class HandleRegistry:
         self.resources[handle] = resource
         self._write()
 
-    def remove(self, handle: Holding) -> None:
+    def remove(self, handle: Handle) -> None:
         """Remove a handle that no longer exists."""
         self.resources.pop(handle, None)
         if self.held.pop(handle, None) is not None:
@@ -139,7 +139,7 @@ class HandleRegistry:
         if self._agents is not None:
             self._agents.forget(has_hosts=has_hosts)
 
-    def terminate(self, handle: Holding) -> int:
+    def terminate(self, handle: Handle) -> int:
         """Start terminating a handle, like `terminate_handle`. For an agent's changes, call its `stop`."""
         if not isinstance(handle, OtherHandle) or self._agents is None:
             return terminate_handle(handle)
@@ -172,7 +172,7 @@ class HandleRegistry:
         temporary.replace(self._path)  # no fsync: the file must survive processes, not the machine
 
 
-def _still_runs(handle: Holding) -> bool:
+def _still_runs(handle: Handle) -> bool:
     """Kill a handle's processes. Return True if one is left, which could redo what `stop` has undone."""
     descriptor = terminate_handle(handle) if isinstance(handle, ProcessHandle | CgroupHandle) else -1
     if descriptor >= 0:
@@ -181,12 +181,12 @@ def _still_runs(handle: Holding) -> bool:
 
 
 @functools.lru_cache(maxsize=2048)
-def _entry(handle: Holding, host: str, resource: str) -> str:
+def _entry(handle: Handle, host: str, resource: str) -> str:
     """Return one entry of the list as JSON. The whole list is written at each start of a program."""
     return json.dumps({"holding": holding_to_json(handle), "host": host, "resource_id": resource})
 
 
-def in_termination_order(held: Iterable[Holding]) -> list[Holding]:
+def in_termination_order(held: Iterable[Handle]) -> list[Handle]:
     """Sort handles in the order in which they must be terminated: file systems and disks last.
 
     If ext4 is shut down during a write, the kernel can tell the program that lost data is on disk. So the program is
@@ -206,7 +206,7 @@ NO_SUCH_PROCESS: Final = frozenset({errno.ESRCH, errno.ENOENT, errno.EINVAL})
 """The errors of pidfd_open for a PID that is unused or now belongs to a thread. For a thread, kernels differ."""
 
 
-def terminate_handle(handle: Holding) -> int:
+def terminate_handle(handle: Handle) -> int:
     """Start terminating one handle: kill the process, delete the address, or shut down the file system.
 
     Return -1 if it no longer exists. Otherwise return a descriptor, and call this function again when that becomes

@@ -20,7 +20,7 @@ from quorate.node.sentinel.handles import HandleRegistry, close_and_reap, in_ter
 from quorate.node.sentinel.processes import HOST_PREFIX, Children
 from quorate.runtime.clock import boot_time_s
 from quorate.wire import handles as messages
-from quorate.wire.handles import Holding, OtherHandle
+from quorate.wire.handles import Handle, OtherHandle
 
 LEFTOVERS_TIMEOUT_S: Final = 2.0
 LEFTOVERS_RETRY_S: Final = 1.0
@@ -58,7 +58,7 @@ class HandlesServer:
         self._host_of = host_of
         self._connections: dict[socket.socket, messages.LineSplitter] = {}
         self._pending_descriptors: dict[str, set[int]] = {}
-        self._terminating: set[Holding] = set()
+        self._terminating: set[Handle] = set()
         """The handles that a dead resource host left behind and that are being terminated."""
 
     def listen(self, path: Path, previous: Iterable[int] = ()) -> None:
@@ -94,7 +94,7 @@ class HandlesServer:
             self._selector.unregister(connection)
             connection.close()
 
-    def _respond_to_all(self, received: list[messages.HoldingMessage], process: int) -> list[messages.Answer]:
+    def _respond_to_all(self, received: list[messages.HandleMessage], process: int) -> list[messages.Answer]:
         """Respond to all requests that arrived together, and write the list of handles only once."""
         try:
             with self.handles.batch_writes():
@@ -103,7 +103,7 @@ class HandlesServer:
             requests = [message for message in received if isinstance(message, messages.Register | messages.Release)]
             return [messages.Answer(message.request_id, granted=False, detail=str(problem)) for message in requests]
 
-    def _respond(self, message: messages.HoldingMessage, process: int) -> messages.Answer | None:
+    def _respond(self, message: messages.HandleMessage, process: int) -> messages.Answer | None:
         match message:
             case messages.Register(request_id=request, host=host, resource_id=resource, holding=handle):
                 if not self._lease_is_valid():
@@ -158,9 +158,9 @@ class HandlesServer:
         self.handles.clear()
         return self.handles.incarnation if self.handles.same_boot else ""
 
-    def _start_terminating_leftovers(self) -> dict[int, Holding]:
+    def _start_terminating_leftovers(self) -> dict[int, Handle]:
         """Start terminating everything on the list. Return what may still exist, by the descriptor to wait on."""
-        ending: dict[int, Holding] = {}
+        ending: dict[int, Handle] = {}
         for held in in_termination_order(self.handles.held):
             try:
                 descriptor = self.handles.terminate(held)
@@ -244,7 +244,7 @@ class HandlesServer:
         for held in left:
             self._terminate_orphan(held)
 
-    def _terminate_orphan(self, held: Holding) -> None:
+    def _terminate_orphan(self, held: Handle) -> None:
         try:
             descriptor = terminate_handle(held)
         except OSError as problem:
@@ -256,7 +256,7 @@ class HandlesServer:
         else:
             self.handles.remove(held)
 
-    def _removal_handler(self, held: messages.Holding, descriptor: int) -> Callable[[], None]:
+    def _removal_handler(self, held: messages.Handle, descriptor: int) -> Callable[[], None]:
         def on_exit() -> None:
             self._selector.unregister(descriptor)
             close_and_reap(descriptor)

@@ -17,7 +17,7 @@ from typing import Final, TypeVar
 
 from quorate.runtime.tasks import start_task
 from quorate.sdk.facilities import HoldRefused
-from quorate.wire.handles import Answer, BadHandleMessage, Holding, LineSplitter, Register, Release, encode
+from quorate.wire.handles import Answer, BadHandleMessage, Handle, LineSplitter, Register, Release, encode
 
 RESPONSE_TIMEOUT_S: Final = 0.5
 """The timeout for the sentinel's response, which normally takes a millisecond.
@@ -49,10 +49,10 @@ class HandlesClient:
         self._reading: asyncio.Task[None] | None = None
         self._waiting: dict[int, asyncio.Future[Answer]] = {}
         self._numbers = itertools.count(1)
-        self._held: dict[tuple[str, Holding], None] = {}
+        self._held: dict[tuple[str, Handle], None] = {}
         self._connecting: asyncio.Task[asyncio.StreamWriter] | None = None
 
-    async def register(self, resource_id: str, handle: Holding) -> None:
+    async def register(self, resource_id: str, handle: Handle) -> None:
         """Register a process or address with the sentinel before it is started or added.
 
         Raises HoldRefused if the sentinel refuses the request, or does not respond in time.
@@ -64,7 +64,7 @@ class HandlesClient:
             raise HoldRefused(f"the sentinel refuses what the resource needs: {response.detail}")
         self._held[resource_id, handle] = None
 
-    async def release(self, resource_id: str, handle: Holding) -> None:
+    async def release(self, resource_id: str, handle: Handle) -> None:
         """Notify the sentinel that a process or address no longer exists.
 
         If the sentinel does not respond, it finds out from the next connection, or from its own check.

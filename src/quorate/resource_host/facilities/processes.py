@@ -40,7 +40,7 @@ from quorate.sdk.facilities import (
     RunningProgram,
     Sandbox,
 )
-from quorate.wire.handles import CgroupHandle, Holding, ProcessHandle
+from quorate.wire.handles import CgroupHandle, Handle, ProcessHandle
 
 
 class HostedProgram(RunningProgram):
@@ -317,7 +317,7 @@ class _Registration:
         self._resource_id = resource_id
         self._handles = handles
         self._check_lease = check_lease
-        self._handle: Holding | None = None
+        self._handle: Handle | None = None
 
     async def register(self, pid: int, start_time_ticks: int) -> None:
         """Register the sandbox's init process. Raises HoldRefused."""
@@ -327,7 +327,7 @@ class _Registration:
         """Register the cgroup of a sandbox that shares the host's PID namespace. Raises HoldRefused."""
         await self._register(CgroupHandle(str(directory)))
 
-    async def _register(self, handle: Holding) -> None:
+    async def _register(self, handle: Handle) -> None:
         self._handle = handle
         await self._handles.register(self._resource_id, handle)
         self._check_lease()  # it may have expired in the meantime

@@ -121,8 +121,8 @@ class FakeDevice(Device):
         if self.has_link:  # no handler is asked
             self.connection = self.peer.connection = "Connected"
             self.peer.peer_disk = "Diskless"
-            is_whole = self.peer.disk.metadata is not None and self.peer.disk.metadata.is_up_to_date
-            if self.peer.has_disk and is_whole and not (self.is_primary and self._broken is Broken.NOT_OUTLASTING):
+            is_up_to_date = self.peer.disk.metadata is not None and self.peer.disk.metadata.is_up_to_date
+            if self.peer.has_disk and is_up_to_date and not (self.is_primary and self._broken is Broken.NOT_OUTLASTING):
                 self.peer.disk.part()
 
     def lose_peer(self, connection: str = "WFConnection") -> None:
@@ -162,7 +162,7 @@ class FakeDevice(Device):
             source.disk.noted |= target.disk.noted | (source.disk.blocks | target.disk.blocks if is_full else set())
             uuid, old = next(_UUIDS), source.disk.ancestry
             source.disk.change(ancestry=replace(old, base=uuid, former=(old.base, *old.former)[:2]))
-            target.disk.change(ancestry=replace(target.disk.ancestry, current=uuid, base=0), is_whole=False)
+            target.disk.change(ancestry=replace(target.disk.ancestry, current=uuid, base=0), is_up_to_date=False)
             target.disk.noted = source.disk.noted.copy()
             source.connection, source.peer_disk, target.connection = "SyncSource", "Inconsistent", "SyncTarget"
 
@@ -196,7 +196,7 @@ class FakeDevice(Device):
         source.change(
             ancestry=replace(source.ancestry, base=0, former=(source.ancestry.base, *source.ancestry.former)[:2])
         )
-        target.change(ancestry=source.ancestry, is_whole=True)
+        target.change(ancestry=source.ancestry, is_up_to_date=True)
         source.has_crashed_as_primary = target.has_crashed_as_primary = False
         self.connection = self.peer.connection = "Connected"
         self.peer_disk = "UpToDate"
@@ -250,11 +250,11 @@ class FakeDevice(Device):
     def status(self) -> Status | None:
         if not self.is_up:
             return None
-        is_whole = self.disk.metadata is not None and self.disk.metadata.is_up_to_date
+        is_up_to_date = self.disk.metadata is not None and self.disk.metadata.is_up_to_date
         return Status(
             connection=self.connection,
             is_primary=self.is_primary,
-            disk="Diskless" if not self.has_disk else "UpToDate" if is_whole else "Inconsistent",
+            disk="Diskless" if not self.has_disk else "UpToDate" if is_up_to_date else "Inconsistent",
             peer_disk=self.peer_disk,
             is_frozen=self.is_frozen,
             out_of_sync_bytes=len(self.disk.noted) * 4096,
@@ -353,7 +353,7 @@ class FakeDevice(Device):
     async def promote(self, *, is_first: bool = False) -> None:
         await Turn()
         if is_first:
-            self.disk.change(ancestry=GenerationIds(current=next(_UUIDS), base=JUST_CREATED), is_whole=True)
+            self.disk.change(ancestry=GenerationIds(current=next(_UUIDS), base=JUST_CREATED), is_up_to_date=True)
         is_allowed = not (self.has_link and self.peer.is_primary) if self.is_connected else self.is_alone
         if not (is_allowed and self.has_disk and self.disk.metadata is not None and self.disk.metadata.is_up_to_date):
             raise ResourceFailed("DRBD refuses to become primary")
