@@ -5,6 +5,8 @@ strict: true
 theme:
   name: readthedocs
   highlightjs: false # it would be loaded from another site
+hooks:
+  - packaging/manual_search.py # keeps the pages for contributors out of the search
 validation:
   omitted_files: warn
   absolute_links: warn
@@ -15,73 +17,78 @@ not_in_nav: |
   /decisions/
 nav:
   - index.md
-  - Begin:
+  - Getting started:
+      - explanation/concepts.md
       - howto/five-minutes.md
+      - reference/requirements.md
       - howto/install.md
       - howto/three-machines.md
+      - explanation/comparison.md
       - howto/their-commands.md
       - howto/move-from-pacemaker.md
-  - Run a service:
+  - Services:
       - howto/services.md
+      - howto/copies.md
+      - howto/containers.md
+      - howto/virtual-machines.md
+      - howto/scheduled-jobs.md
+      - howto/node-values.md
+      - howto/checkpoints.md
+  - Databases and storage:
       - howto/replicated-databases.md
       - howto/postgresql-backups.md
       - howto/postgresql-upgrade.md
-      - howto/containers.md
-      - howto/virtual-machines.md
       - howto/shared-disks.md
-      - howto/shares.md
-      - howto/addresses.md
-      - howto/copies.md
       - howto/replicated-disk.md
+      - howto/shares.md
+  - Virtual IPs and DNS:
+      - howto/addresses.md
       - howto/cloud.md
       - howto/bgp.md
-      - howto/node-values.md
       - howto/names.md
-      - howto/scheduled-jobs.md
-  - Set up:
+      - howto/cluster-address.md
+  - Quorum and fencing:
       - howto/witness.md
       - howto/quorum-disk.md
       - howto/light-witness.md
       - howto/fencing.md
       - howto/silent-networks.md
-      - howto/validate.md
-      - howto/users.md
-      - howto/cluster-address.md
-      - howto/configuration-file.md
-      - howto/ansible.md
-  - Operate:
+  - Administration:
       - howto/console.md
       - howto/top.md
       - howto/move-and-maintain.md
       - howto/commands-by-hand.md
       - howto/place-groups.md
       - howto/checks-and-labels.md
-      - howto/alerts.md
+      - howto/users.md
+      - howto/configuration-file.md
+      - howto/ansible.md
       - howto/proxy.md
-      - howto/metrics.md
       - howto/back-up.md
       - howto/upgrade.md
       - howto/remove-a-node.md
-      - howto/checkpoints.md
-  - Find out:
+  - Monitoring and troubleshooting:
       - howto/find-faults.md
       - howto/explain.md
       - howto/incidents.md
-      - howto/availability.md
       - howto/history.md
+      - howto/alerts.md
+      - howto/metrics.md
+      - howto/availability.md
+      - howto/validate.md
       - howto/drills.md
       - howto/lab.md
-  - Program:
+  - APIs and custom resource types:
       - howto/use-the-cluster-from-a-program.md
       - howto/python-client.md
       - howto/write-a-resource-type.md
       - howto/write-a-replicated-type.md
-      - howto/simulate.md
   - Reference:
       - reference/glossary.md
       - reference/commands.md
       - reference/properties.md
       - reference/resources.md
+      - reference/states.md
       - reference/messages.md
       - reference/timings.md
       - reference/networks.md
@@ -94,7 +101,7 @@ nav:
       - reference/compatibility.md
       - reference/type-reference.md
       - reference/faults-in-types.md
-  - Explanations:
+  - Design and limits:
       - explanation/size-and-cost.md
       - explanation/weaknesses.md
       - explanation/design.md
@@ -103,6 +110,9 @@ nav:
       - explanation/recovery.md
       - explanation/light-witness.md
       - explanation/threats.md
+  - For contributors:
+      - contributing.md
       - decisions/README.md
-      - behaviours/01-concepts.md
+      - Behaviours of WSFC: behaviours/01-concepts.md
       - conformance.md
+      - howto/simulate.md

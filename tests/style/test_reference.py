@@ -90,7 +90,7 @@ def test_documented_timings_of_each_profile_are_correct(what: str) -> None:
 
 
 STATES = {
-    "glossary.md": (
+    "states.md": (
         NodeState,
         GroupState,
         ShownResourceState,

@@ -137,7 +137,7 @@ def test_existing_device_is_taken_over_with_its_data(machines: Machines) -> None
     machines.run(2, "mount /dev/drbd7 /mnt; echo kept >/mnt/file; umount /mnt; drbdadm secondary r0")
     machines.until("both sides are equal", lambda: "UpToDate/UpToDate" in machines.run(2, "drbdadm dstate r0"))
 
-    follow(machines, "Take an existing DRBD device over")
+    follow(machines, "Take over an existing DRBD device")
 
     assert until_protected(machines, "old") == 2
     machines.quorate("group", "move", "old", "--wait")

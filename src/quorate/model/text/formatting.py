@@ -22,7 +22,7 @@ def without_error_codes(text: str) -> str:
 def readable(word: str) -> str:
     """Format an API identifier, such as the state `partly_online`, for display.
 
-    Users and scripts see the same word for a state. docs/reference/glossary.md explains all states.
+    Users and scripts see the same word for a state. docs/reference/states.md explains all states.
     """
     return word.replace("_", " ")
 
