@@ -1,8 +1,8 @@
 """Build the order: the complete desired state that the daemon sends to its sentinel.
 
 The order says which nodes the sentinel acknowledges and monitors, and whose acknowledgements it needs (design §4 rules
-2, 4, 5, 8 and 11). It also says when all resources of the node must stop (rule 3). The same view of the store always
-gives the same order.
+2, 4, 5, 8 and 11). It also says when all resources of the node must stop (rule 3). The same view, report and tasks
+always give the same order.
 """
 
 from __future__ import annotations

@@ -237,7 +237,7 @@ class Lease:
         """Return until when the store, or the acknowledgements of all nodes, let this node act as coordinator.
 
         The acknowledgements keep the groups running during an outage of the store. They are safe, because a node stops
-        acknowledging the coordinator before it begins to replace it (rule 4).
+        acknowledging the coordinator before it begins to replace it, unless the role was released (rules 4 and 12).
         """
         since = self._acknowledged_by_all()
         by_all = since + self.times.lease_s if since > 0.0 else 0.0

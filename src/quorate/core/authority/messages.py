@@ -33,7 +33,7 @@ class Unsettled:
     revision of the guarded key. Once that key changes, the transaction can no longer commit.
     """
 
-    kind: str  # "declaration" | "admission" | "takeover"
+    kind: str  # "declaration" | "admission" | "takeover" | "forming"
     peer: Peer
     epoch: int
     guarded_key: str
@@ -125,7 +125,8 @@ class Heartbeat(NamedTuple):
     """The sender's incarnation whose resources have all stopped. It never gets a lease again, so it can be declared
     down without waiting (rule 10)."""
     released_epoch: int = 0
-    """The last epoch whose coordinator role the sender has given up, so that another node may take over (rule 12)."""
+    """The sender has given up the coordinator role of this and all earlier epochs, so another node may take over
+    (rule 12)."""
     service_age_ms: int = 0
     boot_id: str = ""
     log: MemberLog | None = None

@@ -14,7 +14,7 @@ class Join(LocalValue):
 
 
 class WriteOwnEnd(LocalValue):
-    """Records this node's own incarnation as down, so that its groups can start elsewhere (rules 3 and 10)."""
+    """Records this node's own incarnation as down, so that its groups can start elsewhere (rules 3, 10 and 13)."""
 
 
 class RenewLease(LocalValue):
@@ -30,7 +30,7 @@ class RecordLeaseTimes(LocalValue):
 
 
 class TakeOver(LocalValue):
-    """Makes this node the coordinator (rule 12)."""
+    """Makes this node the coordinator, or the successor to which it hands the role (rule 12)."""
 
 
 class Suspect(LocalValue):

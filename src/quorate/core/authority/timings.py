@@ -124,7 +124,7 @@ class Timings:
     def renew_margin_s(self) -> float:
         """The lease is renewed through the store when less than this time is left (rule 3).
 
-        That happens only if acknowledgements are missing, so a healthy cluster puts no such load on the store.
+        That happens only if acknowledgements are missing, or cannot replace the store, as on a node that is alone.
         """
         return self.renew_margin_with(self.heartbeat_s)
 

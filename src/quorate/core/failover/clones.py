@@ -121,7 +121,7 @@ class _ClonePlanner:
             self._made[current.owner] = decision
 
     def _cold_start(self) -> Reason | None:
-        """Return the cold-start setting that keeps the group offline until a user starts it, or None."""
+        """Return the setting that keeps the group offline after the cluster was formed, until a user starts it."""
         view, formed, intent = self._view, self._view.formed, self._view.intents[self._group.id]
         if formed is None or intent.revision > formed.revision or any(map(view.owner_is_up, self._assignments)):
             return None

@@ -43,8 +43,8 @@ def _leave(
 ) -> DecisionResult | None:
     view = placement_state.view
     failed = failed_reports(view, group, current.owner)
-    # A group that came here although the check had already failed returns to nodes where it failed only after a
-    # backoff.
+    # A group that came here although the check had already failed returns only after a backoff to nodes on which
+    # it could not run.
     since = min(known.record.failing_since_revision for known in failed.values())
     retry_s = next_try_s(view, group, current, decision_time)
     pauses = view.assignments[group.id].revision > since and decision_time.wall_s < retry_s

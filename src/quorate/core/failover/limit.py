@@ -1,8 +1,8 @@
 """Determine which failures of a group still count, and how many failovers are left (behaviours 03 §8.4).
 
-The limit keeps a group that fails on every node from flapping between them. Starting a group clears its earlier
-failures and failovers. The coordinator, explanations and waiting commands all use this module, so that none of them
-acts on a cleared failure.
+The limit keeps a group that fails on every node from flapping between them. A user who starts a group clears its
+earlier failures and failovers. The coordinator, explanations and waiting commands all use this module, so that none of
+them acts on a cleared failure.
 """
 
 from __future__ import annotations

@@ -38,9 +38,9 @@ class LeftoversRemain(Exception):
 class HandlesServer:
     """Registers the processes and addresses of one node's resources, and terminates them.
 
-    `held` returns True if resource hosts may start something. `on_all_ended` is called when all processes and addresses
-    of an incarnation are certainly gone. `host_of` returns the name of the resource host with a given PID, or "": a
-    renamed host does not know its current name.
+    `lease_is_valid` returns True if resource hosts may start something. `on_all_ended` is called when all processes and
+    addresses of an incarnation are certainly gone. `host_of` returns the name of the resource host with a given PID, or
+    "": a renamed host does not know its current name.
     """
 
     def __init__(

@@ -151,7 +151,7 @@ class SentinelLoop:
     # ---------------------------------------------------------------- re-exec
 
     def state(self) -> LoopState | None:
-        """Return the state to hand over in a re-exec, or None while resources are being terminated."""
+        """Return the state to hand over in a re-exec, or None while resources are frozen or being terminated."""
         lease = self.lease.state()
         if lease is None:
             return None

@@ -41,7 +41,7 @@ class Reexecutor:
     """Saves the sentinel's state, and re-executes the sentinel when the daemon requests it.
 
     `options` are the settings of node.toml. `state` returns the current state, or None if it cannot be handed over now.
-    `answer` sends a message to the daemon. `stand_in` is called in the stand-in, before it takes over the sentinel's
+    `respond` sends a message to the daemon. `stand_in` is called in the stand-in, before it takes over the sentinel's
     work.
     """
 

@@ -1,8 +1,8 @@
 """Arm the watchdog after the node's admission, feed it while the node is safe, and disarm it on shutdown.
 
-The node is safe if its lease is valid, or if all its resources are certainly terminated. If the sentinel hangs, or
-resources survive the lease, nothing feeds the watchdog. It then resets the machine after its timeout (design §4 rule 7,
-decision 0066).
+The node is safe if its lease is valid, or if all its resources are certainly frozen or terminated. If the sentinel
+hangs, or resources keep running without a lease, nothing feeds the watchdog. It then resets the machine after its
+timeout (design §4 rule 7, decision 0066).
 
 The watchdog is never armed before admission. The cluster does not admit a node that is reset repeatedly, so such a
 node's watchdog stays disarmed.
