@@ -132,20 +132,20 @@ class ImportReport:
             if one not in self._significant
         )
         lines = sorted(dict.fromkeys((*self._lines, *needless)), key=lambda one: one.line)
-        mark_imported = tuple(one for one in lines if one.result)
-        mark_unneeded = tuple(one for one in lines if not one.result)
+        imported = tuple(one for one in lines if one.result)
+        unneeded = tuple(one for one in lines if not one.result)
         sections = {
             "Not carried over, or with another meaning:": [f"{one.where}: {one.what}" for one in problems],
             "Where the source sets nothing, the defaults of Quorate apply:": notes,
-            "Carried over:": [f"line {one.line}: {one.source} -> {one.result}" for one in mark_imported],
-            "Not needed:": [f"line {one.line}: {one.source}" for one in mark_unneeded],
+            "Carried over:": [f"line {one.line}: {one.source} -> {one.result}" for one in imported],
+            "Not needed:": [f"line {one.line}: {one.source}" for one in unneeded],
         }
         comments = [f"Generated from {name}. Check the file, then look at the plan: quorate apply -f FILE --dry-run"]
         for heading, entries in sections.items():
             comments += ["", heading, *(f"  {entry}" for entry in entries)] if entries else []
         clean = [" ".join(comment.splitlines()) for comment in comments]
         text = write_file(configuration, [*clean, ""])
-        return ImportResult(text=text, carried_over=mark_imported, not_needed=mark_unneeded, not_carried_over=problems)
+        return ImportResult(text=text, carried_over=imported, not_needed=unneeded, not_carried_over=problems)
 
     def _report_rest(self, part: Part) -> None:
         match part.state:

@@ -530,8 +530,8 @@ class ClusterView:
 
     def _current_status(self, table: dict[int, Versioned[F]], node: int) -> F | None:
         """Return a node's status; None if the node is not up, or has not reported in its current incarnation."""
-        known, find_resource = table.get(node), self.authority.up().get(node)
-        if known is None or find_resource is None or known.record.incarnation != find_resource.record.incarnation:
+        known, member = table.get(node), self.authority.up().get(node)
+        if known is None or member is None or known.record.incarnation != member.record.incarnation:
             return None
         return known.record
 

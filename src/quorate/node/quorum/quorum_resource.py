@@ -62,12 +62,12 @@ class QuorumStorageConnection:
         self._writer: asyncio.StreamWriter | None = None
         self._order: StorageOrder | None = None
 
-    def send_order(self, send_order: StorageOrder) -> None:
+    def send_order(self, order: StorageOrder) -> None:
         """Send an order to the storage process, if it differs from the last order."""
-        if send_order != self._order:
-            self._order = send_order
+        if order != self._order:
+            self._order = order
             if self._writer is not None:
-                self._writer.write(quorum_channel.encode(send_order))
+                self._writer.write(quorum_channel.encode(order))
 
     def retire(self) -> None:
         """Notify the storage process that the cluster no longer uses the quorum storage."""

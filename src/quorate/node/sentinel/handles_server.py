@@ -38,7 +38,7 @@ class LeftoversRemain(Exception):
 class HandlesServer:
     """Registers the processes and addresses of one node's resources, and terminates them.
 
-    `lease_is_valid` returns True if resource hosts may start something. `on_all_ended` is called when all processes and
+    `may_register` returns True if resource hosts may start something. `on_all_ended` is called when all processes and
     addresses of an incarnation are certainly gone. `host_of` returns the name of the resource host with a given PID, or
     "": a renamed host does not know its current name.
     """
@@ -47,13 +47,13 @@ class HandlesServer:
         self,
         handles: HandleRegistry,
         selector: selectors.BaseSelector,
-        lease_is_valid: Callable[[], bool],
+        may_register: Callable[[], bool],
         on_all_ended: Callable[[str], None],
         host_of: Callable[[int], str] = lambda _: "",
     ) -> None:
         self.handles = handles
         self._selector = selector
-        self._lease_is_valid = lease_is_valid
+        self._may_register = may_register
         self._on_all_ended = on_all_ended
         self._host_of = host_of
         self._connections: dict[socket.socket, messages.LineSplitter] = {}
@@ -106,7 +106,7 @@ class HandlesServer:
     def _respond(self, message: messages.HandleMessage, process: int) -> messages.Answer | None:
         match message:
             case messages.Register(request_id=request, host=host, resource_id=resource, holding=handle):
-                if not self._lease_is_valid():
+                if not self._may_register():
                     return messages.Answer(request, granted=False, detail="this node has no lease")
                 try:
                     self.handles.add(handle, self._host_of(process) or host, resource)

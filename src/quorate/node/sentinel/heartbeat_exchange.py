@@ -65,7 +65,7 @@ class HeartbeatExchange:
             network,
             message,
             self.sessions.envelope_for(node, network, now),
-            large_frame=True,
+            large=True,
             can_wait=True,
             rests=rests,
         )
@@ -82,7 +82,7 @@ class HeartbeatExchange:
         message: Heartbeat | Acknowledgement,
         envelope: Envelope,
         *,
-        large_frame: bool = False,
+        large: bool = False,
         acknowledges: bool = False,
         can_wait: bool = False,
         rests: bool = False,
@@ -90,7 +90,7 @@ class HeartbeatExchange:
         return Frame(
             message,
             envelope,
-            large=large_frame,
+            large=large,
             gets_large=self.paths.receives_large_packets(node, network),
             seen_log=self.seen_logs.get(node),
             acknowledges=acknowledges,
@@ -101,39 +101,39 @@ class HeartbeatExchange:
     # ---------------------------------------------------------------- receiving
 
     def receive_heartbeat(
-        self, frame: Frame, receive_heartbeat: Heartbeat, network: str, now: float, timeout_s: float
+        self, frame: Frame, heartbeat: Heartbeat, network: str, now: float, timeout_s: float
     ) -> Receipt:
         """Validate a heartbeat and measure its path. `timeout_s` is the suspicion time S between the two nodes."""
-        node, envelope = receive_heartbeat.sender.node, frame.envelope
+        node, envelope = heartbeat.sender.node, frame.envelope
         self.paths.record_datagram(node, network, now)
-        peer_incarnation = SenderIdentity(receive_heartbeat.sender.incarnation, receive_heartbeat.boot_id)
+        peer_incarnation = SenderIdentity(heartbeat.sender.incarnation, heartbeat.boot_id)
         receipt = self.sessions.check_heartbeat(
-            envelope, node, peer_incarnation, receive_heartbeat.sent_at, network, now, timeout_s
+            envelope, node, peer_incarnation, heartbeat.sent_at, network, now, timeout_s
         )
         if receipt.proves_peer_alive:
-            self.paths.heard(node, network, envelope.session, receive_heartbeat.serial, now)
+            self.paths.heard(node, network, envelope.session, heartbeat.serial, now)
             self.paths.record_size(node, network, large=frame.large, peer_gets_large=frame.gets_large)
             if envelope.echo_here:
                 self.paths.record_round_trip(node, network, now - envelope.echo_sent_at - envelope.echo_held_us / 1e6)
-            self._record_logs(frame, receive_heartbeat)
+            self._record_logs(frame, heartbeat)
             if frame.refused:
                 self.refused_at[node] = now
             elif envelope.reply == 0:
                 self.refused_at.pop(node, None)  # its heartbeats reach this machine, so it does not refuse this machine
         return receipt
 
-    def _record_logs(self, frame: Frame, receive_heartbeat: Heartbeat) -> None:
-        node, log = receive_heartbeat.sender.node, receive_heartbeat.log
-        if log is not None and receive_heartbeat.log_in_use:
+    def _record_logs(self, frame: Frame, heartbeat: Heartbeat) -> None:
+        node, log = heartbeat.sender.node, heartbeat.log
+        if log is not None and heartbeat.log_in_use:
             known = self.seen_logs.get(node)
             if known is None or not log.is_older_than(known):
                 self.seen_logs[node] = log
         if frame.seen_log is not None:
             self.own_log_seen[node] = frame.seen_log
 
-    def accept_acknowledgement(self, frame: Frame, accept_acknowledgement: Acknowledgement, network: str) -> bool:
+    def accept_acknowledgement(self, frame: Frame, acknowledgement: Acknowledgement, network: str) -> bool:
         """Return True if an acknowledgement counts: it is new, and comes from its sender's current session."""
-        return self.sessions.accept_acknowledgement(frame.envelope, accept_acknowledgement.sender.node, network)
+        return self.sessions.accept_acknowledgement(frame.envelope, acknowledgement.sender.node, network)
 
     def large_packet_networks(self, node: int, alive: tuple[str, ...]) -> tuple[str, ...]:
         """Return those networks in `alive` that also deliver large packets to `node`."""

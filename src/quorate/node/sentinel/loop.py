@@ -310,10 +310,10 @@ class SentinelLoop:
         self._schedule = HeartbeatSchedule(paces, now)
         self._send_heartbeats(now)
 
-    def on_order(self, on_order: Order, now: float) -> None:
+    def on_order(self, order: Order, now: float) -> None:
         """Apply an order from the daemon, and report back."""
         asked, up = self.lease.order.admitting, self.lease.order.up
-        self._outputs += self.lease.apply_order(on_order, now)
+        self._outputs += self.lease.apply_order(order, now)
         self.links.watch(self.lease.order.watched, now)
         current = self.lease.order
         self.exchange.sessions.recorded = dict(current.members)
@@ -321,11 +321,11 @@ class SentinelLoop:
             self._send_heartbeats(now)  # the peers then acknowledge immediately, or grant the first lease
         self._report(now)
 
-    def on_renewal(self, on_renewal: Renewal, now: float) -> None:
+    def on_renewal(self, renewal: Renewal, now: float) -> None:
         """Extend this node's authority, because the store has responded to a request of the daemon."""
         acting = self.lease.acting(now)
         reported_late = self._reported_at >= self._renewal_due_at()
-        self._outputs += self.lease.renew(on_renewal, now)
+        self._outputs += self.lease.renew(renewal, now)
         changes_role = acting != self.lease.acting(now)
         if changes_role:
             self._send_heartbeats(now)
@@ -459,15 +459,15 @@ class SentinelLoop:
                     self._outputs.append(Send(node, network, large))
 
     def _heartbeat(self, serial: int, now: float) -> Heartbeat:
-        on_order, lease = self.lease.order, self.lease
+        order, lease = self.lease.order, self.lease
         heard = self.links.heard(now)
         mutual = {peer.node for peer, beat in heard.items() if self.node in beat.heard}
         return Heartbeat(
-            sender=Peer(self.node, on_order.incarnation),
-            epoch=on_order.epoch,
+            sender=Peer(self.node, order.incarnation),
+            epoch=order.epoch,
             sent_at=now,
             serial=serial,
-            up=on_order.up and not lease.revoked,
+            up=order.up and not lease.revoked,
             acting=lease.acting(now),
             heard=tuple(sorted({peer.node for peer in heard})),
             mutual=tuple(sorted(mutual)),

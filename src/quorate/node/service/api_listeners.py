@@ -130,9 +130,9 @@ class ApiListeners:
 
     def on_change(self, batch: WatchBatch | None) -> None:
         """Feed store changes into the event stream. `batch` is None after a full reload of the store."""
-        on_change = None if batch is None else [change.key for change in batch.changes]
-        if self._api.event_bus is not None and (on_change is None or on_change):
-            self._api.event_bus.observe(self._context.view, self._context.wall_time(), on_change)
+        changed = None if batch is None else [change.key for change in batch.changes]
+        if self._api.event_bus is not None and (changed is None or changed):
+            self._api.event_bus.observe(self._context.view, self._context.wall_time(), changed)
         if self._own_addresses:
             self._listen_at_new_addresses()
 

@@ -164,7 +164,7 @@ class BackgroundTasks:
 
     def on_change(self, batch: WatchBatch | None) -> None:
         """Notify the tasks of store changes. `batch` is None after a full reload of the store."""
-        on_change = None if batch is None else [change.key for change in batch.changes]
+        changed = None if batch is None else [change.key for change in batch.changes]
         contained = self._context.supervisor.catch_errors
         for task in (self.units, self.servers, self.types, self.leftovers, self.cluster_certificate):
             task.wake.on_change(batch)
@@ -173,9 +173,9 @@ class BackgroundTasks:
         with contained("checks"):
             self.checks.on_change(batch)
         with contained("incidents"):
-            self.incidents.on_change(on_change)
+            self.incidents.on_change(changed)
         with contained("availability"):
-            self.availability.on_change(on_change)
+            self.availability.on_change(changed)
         with contained("events"):
             self._listeners.on_change(batch)
 

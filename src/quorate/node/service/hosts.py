@@ -143,15 +143,15 @@ class HostConnections:
         for name in self._children:
             self.connection(name)
 
-    def send_command(self, send_command: Command) -> None:
+    def send_command(self, command: Command) -> None:
         """Send a command to the host that runs the command's resource."""
-        match send_command:
+        match command:
             case BringOnline(spec=spec, is_restart=is_restart):
                 self._restarts[spec.id] += is_restart
-                self._host_for(spec).send(send_command)
+                self._host_for(spec).send(command)
             case UpdateSpec(spec=spec):
                 for connection in self._connections_with(spec.id):
-                    connection.send(send_command)
+                    connection.send(command)
             case TakeOffline(resource=resource) | ForceOffline(resource=resource):
                 known = self._decisions.view.resources.get(resource)
                 for connection in self._connections_with(resource):
@@ -159,7 +159,7 @@ class HostConnections:
                         connection.send(
                             UpdateSpec(self._decisions.spec_for_host(known.record))
                         )  # the host must know the current action for a failed stop
-                    connection.send(send_command)
+                    connection.send(command)
 
     def _host_for(self, spec: ResourceSpec) -> HostConnection:
         """Return the host in which a resource starts.

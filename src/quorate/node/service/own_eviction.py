@@ -91,11 +91,11 @@ class OwnEviction:
         self._has_reported = True
         context = self._context
         name = context.saved_cluster.cluster.name
-        on_evicted = f"this node, {record.name}, was evicted from cluster {name} at {record.at}"
+        evicted = f"this node, {record.name}, was evicted from cluster {name} at {record.at}"
         by = (record.author or "somebody") + (f" ({record.reason})" if record.reason else "")
         log.warning(
             "own eviction",
-            detail=f"{on_evicted} by {by}",
+            detail=f"{evicted} by {by}",
             code="node_evicted",
             where=str(context.file_paths.state),
             remedy="the state directory of this machine was renamed and kept; to let the machine join again: quorate "

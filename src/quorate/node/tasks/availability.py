@@ -39,9 +39,9 @@ class AvailabilityTask:
         """The epoch of the coordinator for which `_known` is valid; 0 if the records must be read again."""
         self._last = LastCoordinator(at_s=0.0)
 
-    def on_change(self, on_change: Collection[str] | None) -> None:
-        """Process a change of the cache. `on_change` is None if everything may have changed."""
-        self.recorder.update(self._view, on_change, self._context.wall_time_s())
+    def on_change(self, changed: Collection[str] | None) -> None:
+        """Process a change of the cache. `changed` is None if everything may have changed."""
+        self.recorder.update(self._view, changed, self._context.wall_time_s())
 
     async def run(self) -> None:
         """Record interruptions every few seconds."""

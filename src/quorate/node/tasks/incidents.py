@@ -45,9 +45,9 @@ class IncidentTask:
         self._moves = MoveRecorder()
         self._has_work = asyncio.Event()
 
-    def on_change(self, on_change: Collection[str] | None) -> None:
-        """Update the records after a change of the cache. `on_change` is None if everything may have changed."""
-        self._update(on_change)
+    def on_change(self, changed: Collection[str] | None) -> None:
+        """Update the records after a change of the cache. `changed` is None if everything may have changed."""
+        self._update(changed)
         if self._is_busy():
             self._has_work.set()
 
@@ -71,10 +71,10 @@ class IncidentTask:
         recorders = (self._recorder, self._moves)
         return any(recorder.in_progress or recorder.ended for recorder in recorders)
 
-    def _update(self, on_change: Collection[str] | None) -> None:
+    def _update(self, changed: Collection[str] | None) -> None:
         with self._context.supervisor.catch_errors("incidents"):  # what has ended is still recorded
-            self._recorder.update(self._view, on_change, self._now_s(), self._context.wall_time_s())
-            self._moves.update(self._view, on_change, self._now_s())
+            self._recorder.update(self._view, changed, self._now_s(), self._context.wall_time_s())
+            self._moves.update(self._view, changed, self._now_s())
 
     async def write(self) -> None:
         """Record finished incidents and moves, if this node is the coordinator. Raises StoreError."""

@@ -56,9 +56,9 @@ class WitnessDirectory(LocalValue):
                 [error("witness_record_damaged", where=where, cluster_id=cluster, problem=problem)]
             ) from problem
 
-    def write_record(self, read_record: WitnessRecord) -> None:
+    def write_record(self, record: WitnessRecord) -> None:
         """Write the record of the cluster. Raises OSError."""
-        write_file(self.record_path, encode(read_record))
+        write_file(self.record_path, encode(record))
 
     def write_keys(self, response: WitnessKeys) -> None:
         """Write this witness host's new certificate, and the CAs that it trusts. Raises OSError."""

@@ -78,5 +78,5 @@ class CallTable:
 
         If no call is running, return the shortest timeout of all open resources, or None if there are none.
         """
-        track = [call.timeout_s for call in list(self._calls.values())]
-        return min(track or self.timeouts_s.copy().values(), default=None)
+        running = [call.timeout_s for call in list(self._calls.values())]
+        return min(running or self.timeouts_s.copy().values(), default=None)

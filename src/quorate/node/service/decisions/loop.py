@@ -112,22 +112,22 @@ class DaemonDecisions:
 
     # ---------------------------------------------------------------- inputs
 
-    def on_report(self, on_report: Report) -> None:
+    def on_report(self, report: Report) -> None:
         """Record a report of the sentinel."""
-        if self._group_owner.lease_missed and on_report.lease_until > on_report.now:
+        if self._group_owner.lease_missed and report.lease_until > report.now:
             self._group_owner.lease_missed = False
             self.view.all_dirty = True
         previous = self.sentinel_report
-        if previous is not None and on_report.suspended is None and previous.suspended is not None:
-            self._replicas.on_resume(on_report.now, previous.suspended)
+        if previous is not None and report.suspended is None and previous.suspended is not None:
+            self._replicas.on_resume(report.now, previous.suspended)
             self.view.all_dirty = True
-        self.membership.adopt(on_report)
-        if on_report.order is not None and on_report.order.incarnation:
+        self.membership.adopt(report)
+        if report.order is not None and report.order.incarnation:
             self._takes_groups = True  # this incarnation predates this daemon, so *stopping* was meant for it
-        self._own_lapses.handle_report(on_report, self._wall_s())
-        update_suspended(self.view, self.node, on_report)
-        self.sentinel_report = on_report
-        if self._settled is not None and on_report.stable_fields() != self._settled:
+        self._own_lapses.handle_report(report, self._wall_s())
+        update_suspended(self.view, self.node, report)
+        self.sentinel_report = report
+        if self._settled is not None and report.stable_fields() != self._settled:
             self._settled = None
 
     def on_paths(self, paths: tuple[PathState, ...], duplicate_nodes: tuple[int, ...]) -> None:
@@ -148,28 +148,28 @@ class DaemonDecisions:
         """Apply changes from the store's watch to the cache."""
         self.view.apply(position, changes)
 
-    def on_outcome(self, request_id: int, on_outcome: Outcome, now: float) -> None:
+    def on_outcome(self, request_id: int, outcome: Outcome, now: float) -> None:
         """Process the outcome of a store request."""
         request = self._requests.pop(request_id, None)
         if request is None:
             return
         purpose = request.purpose
         timeouts = self._timeouts.pop(purpose, 0)
-        if isinstance(on_outcome, Unknown):
+        if isinstance(outcome, Unknown):
             self._timeouts[purpose] = min(timeouts + 1, len(TIMEOUT_FACTORS) - 1)
         if isinstance(purpose, purposes.MembershipPurpose):
-            renewal = self.membership.handle_outcome(request, on_outcome, now, self.view.authority)
+            renewal = self.membership.handle_outcome(request, outcome, now, self.view.authority)
             if renewal is not None:
                 self._outputs.append(renewal)
             return
         match purpose:
             case purposes.ReportGroups():
-                self._group_owner.on_status_outcome(on_outcome)
+                self._group_owner.on_status_outcome(outcome)
             case purposes.Assign():
-                self._coordinator.on_outcome(on_outcome)
+                self._coordinator.on_outcome(outcome)
             case purposes.ReportReplica():
                 assert isinstance(request, CommitRequest)
-                self._replicas.on_outcome(purpose.resource, request, on_outcome)
+                self._replicas.on_outcome(purpose.resource, request, outcome)
             case purposes.ReportNode("paths"):
                 self._paths_due_at = 0.0  # a further report waits for a turn of its own
             case purposes.ClearStopping() | purposes.CountFailures() | purposes.RecordResets() | purposes.ReportNode():
@@ -231,11 +231,11 @@ class DaemonDecisions:
 
         The assignment, the incarnation and the lease must still be valid.
         """
-        spec, on_report = command.spec, self.sentinel_report
+        spec, report = command.spec, self.sentinel_report
         run, known = self.runs.get(spec.group), self.view.assignments.get(spec.group)
         resource_run = run.resources.get(spec.id) if run is not None else None
         if (
-            on_report is None
+            report is None
             or known is None
             or resource_run is None
             or resource_run.requested_state != "online"
@@ -249,7 +249,7 @@ class DaemonDecisions:
             command.token,
             "run",
         )
-        return is_assigned_here and self.is_up and now < on_report.lease_until and on_report.ended != incarnation
+        return is_assigned_here and self.is_up and now < report.lease_until and report.ended != incarnation
 
     def on_command_not_sent(self, spec: ResourceSpec, why: str) -> None:
         """Record that a delayed command to bring a resource online was not sent.
@@ -293,22 +293,22 @@ class DaemonDecisions:
 
     def step(self, now: float) -> None:
         """Decide everything that is due now."""
-        on_report = self.sentinel_report
-        if on_report is None:
+        report = self.sentinel_report
+        if report is None:
             self._due = None  # nothing can be decided before the first report of the sentinel
             return
         busy = frozenset(request.purpose for request in self._requests.values())
         self.membership.compatible = functional_level(self.view) <= self.membership.software.release
-        self._write_own_status(on_report, busy, now)
+        self._write_own_status(report, busy, now)
         self.view.authority.barred = barred_nodes(self.view, self._wall_s())
         self.view.authority.expulsions_left = left(self.view, self._wall_s())
         self.view.authority.stopping = frozenset(n for n, one in self.view.node_intents.items() if one.record.stopping)
-        self._common_outage.handle_report(self.view, on_report, self.membership.timings.profile_lease_s)
-        update_suspended(self.view, self.node, on_report)
+        self._common_outage.handle_report(self.view, report, self.membership.timings.profile_lease_s)
+        update_suspended(self.view, self.node, report)
         self.membership.wall_s = self._wall_s()
         key_change = self.view.key_change
         self.membership.single_node_lease.members_restart = key_change is not None and key_change.record.step != "done"
-        step = self.membership.step(now, self.view.authority, on_report, busy)
+        step = self.membership.step(now, self.view.authority, report, busy)
         if self._full_read is not None:
             answered, self._full_read = self._full_read, None
             read = ReadRequest(purposes.RenewLease(), (keys.member(self.node), keys.COORDINATOR))
@@ -320,7 +320,7 @@ class DaemonDecisions:
             self._outputs.append(step.order)
         for request in step.requests:
             self._send(request)
-        leads = self.membership.is_coordinator(self.view.authority, on_report)
+        leads = self.membership.is_coordinator(self.view.authority, report)
         touched = self._touched(now, newly_leading=leads and not self._was_coordinator)
         self._was_coordinator = leads
         self._next_reset_at = None
@@ -334,7 +334,7 @@ class DaemonDecisions:
             again = self._assign(touched, busy)
         if self.hosts_ready:
             self._outputs += self._own_limits.update(touched, self.membership.incarnation)
-            self._run(touched, now, on_report, busy)
+            self._run(touched, now, report, busy)
         self.view.dirty |= again
         deadlines = [due for due in self._group_owner.due.values() if due > now]
         if self._coordinator.next_check_s is not None:
@@ -344,7 +344,7 @@ class DaemonDecisions:
         self._due = now if self._repeat_step else min(deadlines, default=None)
         self._lease_margin_s = step.lease_margin_s
         self._repeat_step = False
-        self._settled = on_report.stable_fields() if self._has_nothing_to_do(on_report, now) else None
+        self._settled = report.stable_fields() if self._has_nothing_to_do(report, now) else None
         if self._settled is not None:
             self._timeouts.clear()
 
@@ -355,14 +355,14 @@ class DaemonDecisions:
 
     def needs_step(self, now: float) -> bool:
         """Return False if the last step had nothing to do, no report has changed since then, and nothing is due."""
-        on_report = self.sentinel_report
-        if on_report is None or self._settled is None:
+        report = self.sentinel_report
+        if report is None or self._settled is None:
             return True
-        if self._lease_margin_s is not None and on_report.lease_until - on_report.now < self._lease_margin_s:
+        if self._lease_margin_s is not None and report.lease_until - report.now < self._lease_margin_s:
             return True
         return self._due is not None and self._due <= now
 
-    def _has_nothing_to_do(self, on_report: Report, now: float) -> bool:
+    def _has_nothing_to_do(self, report: Report, now: float) -> bool:
         """Return True if the daemon waits for nothing. Otherwise some rules need a step in each heartbeat interval."""
         view, authority = self.view, self.view.authority
         return (
@@ -372,9 +372,9 @@ class DaemonDecisions:
             and not (
                 self._outputs or self._requests or self._group_owner.has_pending_status or view.dirty or view.all_dirty
             )
-            and not (on_report.silent or on_report.is_ending or self.membership.leaving or self.membership.is_giving_up)
+            and not (report.silent or report.is_ending or self.membership.leaving or self.membership.is_giving_up)
             and not self._group_owner.all_offline_requested
-            and not any(one.suspended and not one.silent for one in on_report.heard)
+            and not any(one.suspended and not one.silent for one in report.heard)
             and all(map(self._is_calm, {*authority.listed, *authority.members, *authority.joins}))
         )
 
@@ -413,24 +413,22 @@ class DaemonDecisions:
         if writes and purposes.RecordResets() not in busy:
             self._send(CommitRequest(purposes.RecordResets(), guards, writes))
 
-    def _write_own_status(self, on_report: Report, busy: frozenset[purposes.Purpose], now: float) -> None:
+    def _write_own_status(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> None:
         """Write this node's status: software, watchdog, lapses and paths (rule 14: only while it is up)."""
         if not self.is_up:
             return
         incarnation = self.membership.incarnation
-        armed_s = on_report.watchdog_s if on_report.incarnation == incarnation else 0.0
+        armed_s = report.watchdog_s if report.incarnation == incarnation else 0.0
         if self.view.authority.members[self.node].record.suspicion is not None:
             self._suspected_at = now
         paths = None
         if not self._paths_reported:  # paths are reported only after a new measurement, once a second
-            not_hearing_us = frozenset(
-                h.peer.node for h in on_report.heard if not h.silent and self.node not in h.heard
-            )
+            not_hearing_us = frozenset(h.peer.node for h in report.heard if not h.silent and self.node not in h.heard)
             paths = report_paths(self.view, self.node, self.paths, not_hearing_us, self._claimed_twice)
             self._paths_reported = paths is None
             if paths is None:
                 self._paths_due_at = 0.0
-            elif not self._has_turn_for_paths(on_report, busy, now):
+            elif not self._has_turn_for_paths(report, busy, now):
                 paths = None
         for request in (
             report_software(self.view, self.node, self.membership.software),
@@ -441,19 +439,19 @@ class DaemonDecisions:
             if request is not None and request.purpose not in busy:
                 self._send(request)
 
-    def _has_turn_for_paths(self, on_report: Report, busy: frozenset[purposes.Purpose], now: float) -> bool:
+    def _has_turn_for_paths(self, report: Report, busy: frozenset[purposes.Purpose], now: float) -> bool:
         """Return False while other nodes report their paths, or while this node needs the store for its lease."""
         timings = self.membership.timings_in_use
         if now < self._suspected_at + timings.declaration_wait_s:
             self._paths_due_at = now  # the coordinator needs the paths to resolve a partition
         self._paths_due_at = self._paths_due_at or now + path_report_delay_s(self.view, self.node, timings)
-        is_lease_safe = purposes.RenewLease() not in busy and on_report.lease_until - now > timings.lease_s / 2
+        is_lease_safe = purposes.RenewLease() not in busy and report.lease_until - now > timings.lease_s / 2
         return now >= self._paths_due_at and is_lease_safe
 
-    def _run(self, touched: set[str], now: float, on_report: Report, busy: frozenset[purposes.Purpose]) -> None:
+    def _run(self, touched: set[str], now: float, report: Report, busy: frozenset[purposes.Purpose]) -> None:
         incarnation = self.membership.incarnation
         up = self.membership.is_up(self.view.authority)
-        lease_valid = now < on_report.lease_until and on_report.ended != incarnation
+        lease_valid = now < report.lease_until and report.ended != incarnation
         order = StartOrder(self.view, self._wall_s(), self._future_times)
         due = touched | self._group_owner.delayed_groups if touched else touched
         for group in self._in_order(due):

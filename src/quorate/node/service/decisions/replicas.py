@@ -231,8 +231,8 @@ class ReplicaManager:
             self._build_status(spec, state, incarnation),
             self._view.replicas.get(spec.id, {}).get(self._node),
         )
-        on_report = known.record if known is not None else None
-        wanted = adoption_step(record, assignment.number, status, on_report, state.used_generation)
+        report = known.record if known is not None else None
+        wanted = adoption_step(record, assignment.number, status, report, state.used_generation)
         if wanted is not None:
             yield wanted
 
