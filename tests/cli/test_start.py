@@ -22,7 +22,7 @@ QUICK = """
 import sys
 from quorate import start
 sys.modules.update(dict.fromkeys(("click", "httpx2", "msgspec", "rich", "typing")))  # they cannot be imported now
-start.ANSWER_LIMIT_S = 120.0
+start.RESPONSE_TIMEOUT_S = 120.0
 start.main()
 """
 START = "from quorate.start import main; main()"

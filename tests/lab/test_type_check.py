@@ -79,6 +79,6 @@ def test_check_finds_a_mount_that_the_manifest_hides(tmp_path: Path) -> None:
     file = tmp_path / "faulty.py"
     file.write_text(FAULTY)
     broken = check(tmp_path, file)
-    fault, remedy = broken["the manifest names everything that the kernel does not end with the node"]
+    fault, remedy = broken["the manifest declares everything that outlives the node"]
     assert "mount data on /run/lock" in fault
     assert '"unknown"' in remedy
