@@ -24,11 +24,10 @@ from quorate.model.problems import Refused
 from quorate.node.config.identity import load_identity, load_saved_cluster, save_cluster
 from quorate.node.config.paths import FilePaths
 from quorate.node.keys.certificate_renewal import (
-    RENEW_DAYS,
     CertificateRenewalTask,
     clock_problem,
-    renewal_reason,
 )
+from quorate.node.keys.node_certificate import RENEW_DAYS, renewal_reason
 from quorate.node.keys.own_certificate import renew_certificate
 from quorate.node.setup.create import SetupOptions, create_cluster
 

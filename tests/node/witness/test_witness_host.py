@@ -34,8 +34,8 @@ from quorate.model.quorum.member_log import MemberLog
 from quorate.model.quorum.witness_host import EnrolledWitness, WitnessedNode, WitnessRecord, WitnessStatus
 from quorate.node.config.paths import FilePaths
 from quorate.node.etcd.witness_log import SeenWitnessLog
-from quorate.node.keys.certificate_renewal import RENEW_DAYS
 from quorate.node.keys.certificate_signer import CertificateSigner
+from quorate.node.keys.node_certificate import RENEW_DAYS
 from quorate.node.quorum.witness_check import WitnessCheck
 from quorate.node.setup import join_witness
 from quorate.node.witness import witness_host

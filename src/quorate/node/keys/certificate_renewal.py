@@ -9,18 +9,16 @@ from __future__ import annotations
 import asyncio
 import datetime as dt
 import importlib
-import ssl
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from quorate.certificates import TIME_FORMAT, Certificate, parse_certificate
+from quorate.certificates import TIME_FORMAT
 from quorate.model.messages.message import with_kind
 from quorate.model.problems import Problem, Refused, error, warning
 from quorate.model.security.shared_keys import split_pem_bundle
 from quorate.model.security.users import MAX_DAYS
-from quorate.model.text.formatting import pluralize
-from quorate.node.keys.node_certificate import certificate_names
+from quorate.node.keys.node_certificate import certificate_names, parse_pem, renewal_reason
 from quorate.node.log import log
 from quorate.runtime.threads import in_thread
 
@@ -28,30 +26,11 @@ if TYPE_CHECKING:
     from quorate.node.context import NodeContext
 
 CA_FILES: Final = ("node-ca.pem", "user-ca.pem")
-RENEW_DAYS: Final = 60
 CA_WARN_DAYS: Final = MAX_DAYS + 365
 """The node warns if a CA expires in fewer days than this.
 
 The CA must outlive the user certificates that it has signed, plus one year to replace it."""
 CHECK_INTERVAL_S: Final = 60.0
-
-
-def _read(text: str) -> Certificate:
-    return parse_certificate(ssl.PEM_cert_to_DER_cert(text))
-
-
-def renewal_reason(certificate: Path, names: Iterable[str], now: dt.datetime) -> str:
-    """Return why a certificate must be renewed, or "" if it need not be.
-
-    `names` are the node's addresses and names, which the certificate must cover. Raises OSError or ValueError if the
-    file cannot be read.
-    """
-    read = _read(certificate.read_text())
-    days = (read.expires_at - now).days
-    if days < RENEW_DAYS:
-        return f"it expires in {pluralize(days, 'day')}" if days >= 0 else "it has expired"
-    missing = sorted(address_or_name for address_or_name in set(names) - {""} if not read.is_valid_for(address_or_name))
-    return f"it is not valid for {', '.join(missing)}" if missing else ""
 
 
 def clock_problem(certificate: Path, node: str, now: dt.datetime) -> Problem | None:
@@ -60,7 +39,7 @@ def clock_problem(certificate: Path, node: str, now: dt.datetime) -> Problem | N
     The node then cannot use the store, and nothing else would report the cause.
     """
     try:
-        begin, _ = _read(certificate.read_text()).period
+        begin, _ = parse_pem(certificate.read_text()).period
     except (OSError, ValueError):
         return None  # the renewal reports this
     shown = now.strftime(TIME_FORMAT)
@@ -114,7 +93,7 @@ class CertificateRenewalTask:
     def _ca_problem(self) -> Problem | None:
         """Return a warning if a signing CA must be replaced. Raises OSError or ValueError if it is unreadable."""
         trusted = [split_pem_bundle((self._certificate.parent / name).read_text()) for name in CA_FILES]
-        end = min(_read(signs).expires_at for signs, *_ in trusted)
+        end = min(parse_pem(signs).expires_at for signs, *_ in trusted)
         if (end - dt.datetime.now(dt.UTC)).days >= CA_WARN_DAYS:
             return None
         return warning("authorities_expire", where="cluster", at=end.date())

@@ -1,15 +1,22 @@
-"""Issue a node's certificate, which is valid for all addresses and names of the node."""
+"""Issue a node's certificate, which is valid for all addresses and names of the node, and say when to renew it."""
 
 from __future__ import annotations
 
+import datetime as dt
+import ssl
+from collections.abc import Iterable
+from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from quorate.certificates import Certificate, parse_certificate
 from quorate.model.cluster.nodes import NodeSpec
+from quorate.model.text.formatting import pluralize
 
 if TYPE_CHECKING:
     from quorate.adapters.pki import CertificateAndKey
 
 LOCAL_NAMES: Final = ("127.0.0.1", "localhost")
+RENEW_DAYS: Final = 60
 
 
 def certificate_names(node: NodeSpec) -> tuple[str, ...]:
@@ -22,3 +29,22 @@ def issue_node_certificate(ca: CertificateAndKey, request: bytes, node: NodeSpec
     from quorate.adapters import pki
 
     return pki.sign_node(ca, request, node.name, certificate_names(node))
+
+
+def parse_pem(text: str) -> Certificate:
+    """Return the fields of a certificate in PEM. Raises ValueError."""
+    return parse_certificate(ssl.PEM_cert_to_DER_cert(text))
+
+
+def renewal_reason(certificate: Path, names: Iterable[str], now: dt.datetime) -> str:
+    """Return why a certificate must be renewed, or "" if it need not be.
+
+    `names` are the node's addresses and names, which the certificate must cover. Raises OSError or ValueError if the
+    file cannot be read.
+    """
+    read = parse_pem(certificate.read_text())
+    days = (read.expires_at - now).days
+    if days < RENEW_DAYS:
+        return f"it expires in {pluralize(days, 'day')}" if days >= 0 else "it has expired"
+    missing = sorted(address_or_name for address_or_name in set(names) - {""} if not read.is_valid_for(address_or_name))
+    return f"it is not valid for {', '.join(missing)}" if missing else ""

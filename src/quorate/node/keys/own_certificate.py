@@ -13,8 +13,7 @@ from quorate.files import key_names
 from quorate.model.problems import Refused, error
 from quorate.node.config.identity import load_identity, load_saved_cluster, write_file
 from quorate.node.config.paths import FilePaths
-from quorate.node.keys.certificate_renewal import renewal_reason
-from quorate.node.keys.node_certificate import certificate_names, issue_node_certificate
+from quorate.node.keys.node_certificate import certificate_names, issue_node_certificate, renewal_reason
 
 
 def renew_certificate(file_paths: FilePaths, *, always: bool) -> str:

@@ -16,7 +16,7 @@ from quorate.model.problems import Refused, error, quoted, similar_name
 from quorate.model.quorum.witness_host import WitnessKeys, WitnessRecord
 from quorate.node.config.identity import write_file
 from quorate.node.config.paths import FilePaths
-from quorate.node.keys.certificate_renewal import renewal_reason
+from quorate.node.keys.node_certificate import renewal_reason
 
 ARCHIVED_SUFFIX = ".retired"
 
