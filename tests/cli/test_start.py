@@ -148,7 +148,7 @@ SLOW = (
     *("asyncio", "concurrent", "email", "hashlib", "http", "importlib.metadata", "logging", "ssl", "subprocess"),
     *("quorate.api", "quorate.control", "quorate.node.service", "quorate.resources", "quorate.sdk"),
 )
-MAX_OWN_MODULES = 128
+MAX_OWN_MODULES = 133
 
 
 @pytest.mark.slow

@@ -244,7 +244,7 @@ class Container(SandboxedService):
             result = await self._podman("inspect", "--format", "{{.State.ExitCode}}", self._name)
         except CannotStart:  # the whole sandbox was killed
             return False
-        raise ResourceFailed(f"the container has exited with the code {result.text}")
+        raise ResourceFailed(f"the container has stopped with exit code {result.text}")
 
     async def _podman(self, *argv: str, timeout_ms: int = CALL_TIMEOUT_MS) -> CallEnd:
         assert self._sandbox is not None

@@ -79,7 +79,7 @@ def test_answer_of_qemu_is_found_between_its_events(own: Path) -> None:
         qemu.set_failing(own, "data1", failing=True, running=True)
 
 
-@pytest.mark.parametrize("words", ["disk 1 data1 fail", "delay 1 50"])
+@pytest.mark.parametrize("words", ["disk 1 data1 fail", "cut 1 --delay 50"])
 def test_faults_of_virtual_machines_are_refused_in_other_labs(words: str) -> None:
     with on_loopback("plain", 1), pytest.raises(LabError, match="lab plain has no virtual machines"):
         CliRunner().invoke(lab, words, catch_exceptions=False)
