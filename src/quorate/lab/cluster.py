@@ -23,12 +23,11 @@ from quorate.lab import backends, qemu
 from quorate.lab.backends import ROLES, Backend, Partition, error_text
 from quorate.lab.cluster_start import RUN_LOG, ClusterBootstrap, ProgressCallback
 from quorate.lab.ledger import Ledger
-from quorate.lab.loopback import Loopback
+from quorate.lab.loopback import Loopback, choose_block
 from quorate.lab.namespaces import Namespaces
 from quorate.lab.plan import (
-    BLOCK_ENVIRONMENT,
     LEDGER_FILE,
-    LOOPBACK_BLOCK,
+    MAX_NODES,
     SHARED_DIRECTORY,
     SHARED_POINT,
     SWITCH,
@@ -105,7 +104,7 @@ class Lab:
     ) -> Lab:
         """Create a lab whose machines have power and networks, but no cluster yet. Remove it again on failure."""
         directory = default_directory(name)
-        block = os.environ.get(BLOCK_ENVIRONMENT, LOOPBACK_BLOCK)
+        block = choose_block(directory, min(nodes, MAX_NODES))
         systemd = systemd or hardware is not None
         plan = Plan(name, nodes, profile, secrets.token_hex(4), namespaces, quorum, block, systemd, console, hardware)
         try:

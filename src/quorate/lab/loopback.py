@@ -1,6 +1,6 @@
 """The unprivileged lab backend: each node has only a directory and a loopback address on the host.
 
-A node has its own `QUORATE_ROOT` and an address 127.77.0.N, or one from the block in QUORATE_LAB_BLOCK. Each of its
+A node has its own `QUORATE_ROOT` and an address 127.77.X.N, or one from the block in QUORATE_LAB_BLOCK. Each of its
 processes has the node's directory in its environment, which lets this module find it in /proc. Without namespaces,
 there are no network partitions and no addresses for resources. `freeze` stops a node's processes, but the kernel still
 accepts connections for them.
@@ -11,7 +11,9 @@ from __future__ import annotations
 import os
 import shutil
 import signal
+import socket
 import time
+import zlib
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final
@@ -20,8 +22,9 @@ from quorate.adapters.process.proc import children_of
 from quorate.files.lab_isolation import MARKER
 from quorate.lab.backends import Partition, SharedKernelBackend, base_environment, is_stopped, kill, send_signal, stop
 from quorate.lab.commands import ExecutionTarget
-from quorate.lab.plan import MACHINE_ENVIRONMENT, LabError, Machine
+from quorate.lab.plan import BLOCK_ENVIRONMENT, MACHINE_ENVIRONMENT, LabError, Machine
 from quorate.lab.privileges import can_isolate_programs, why_no_namespaces
+from quorate.node.config.settings import Settings
 from quorate.runtime.overriding import override
 
 WEAK_ISOLATION: Final = (
@@ -39,6 +42,26 @@ def limitations() -> list[str]:
         "use loopback addresses of this machine. IP address resources do not work, and connections cannot be cut."
     )
     return [limits] if can_isolate_programs() else [limits, WEAK_ISOLATION]
+
+
+def choose_block(directory: Path, nodes: int) -> str:
+    """Return the first three bytes of a new lab's loopback addresses. No node of another lab runs on them.
+
+    The search begins at a hash of the lab's directory, because a lab that is being created has no sockets yet.
+    """
+    first = zlib.crc32(bytes(directory))
+    blocks = [f"127.77.{(first + step) % 256}" for step in range(256)]
+    free = (block for block in blocks if all(_is_free(f"{block}.{node}") for node in range(1, nodes + 1)))
+    return os.environ.get(BLOCK_ENVIRONMENT) or next(free, blocks[0])  # if none is free, the node names the port
+
+
+def _is_free(address: str) -> bool:
+    with socket.socket(type=socket.SOCK_DGRAM) as probe:
+        try:
+            probe.bind((address, Settings().heartbeat_port))
+        except OSError:
+            return False
+    return True
 
 
 class Loopback(SharedKernelBackend):

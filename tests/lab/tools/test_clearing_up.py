@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
+import socket
 import subprocess
 import sys
 import threading
@@ -20,7 +21,7 @@ from quorate.lab import backends, cgroup
 from quorate.lab.cluster import Lab, destroy_lab
 from quorate.lab.ledger import Ledger, Process
 from quorate.lab.loopback import Loopback
-from quorate.lab.plan import DIRECTORY_ENVIRONMENT, LabError, Machine
+from quorate.lab.plan import BLOCK_ENVIRONMENT, DIRECTORY_ENVIRONMENT, LabError, Machine
 from quorate.runtime.overriding import override
 from quorate.runtime.own_programs import python_module
 
@@ -176,6 +177,15 @@ def test_unreadable_cgroup_does_not_count_as_empty(tmp_path: Path) -> None:
     (tmp_path / "cgroup.events").mkdir()  # it is there, but cannot be read
     with pytest.raises(IsADirectoryError):
         cgroup.kill(tmp_path)
+
+
+def test_loopback_lab_avoids_the_addresses_of_a_running_lab(directory: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delenv(BLOCK_ENVIRONMENT)
+    taken = Lab.create("plain", 2, "fast", namespaces=False).plan.block
+    destroy_lab(directory)
+    with socket.socket(type=socket.SOCK_DGRAM) as heartbeats:
+        heartbeats.bind((f"{taken}.2", 7401))
+        assert Lab.create("plain", 2, "fast", namespaces=False).plan.block != taken
 
 
 def test_lab_without_root_uses_directories_and_loopback_addresses(directory: Path, tmp_path: Path) -> None:

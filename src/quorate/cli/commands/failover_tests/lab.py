@@ -122,7 +122,8 @@ def up(
     signal.signal(signal.SIGHUP, _interrupt)
     namespaces = can_use_namespaces() and not loopback
     if not namespaces:
-        say("\n".join(limitations()))
+        for limitation in limitations():
+            say(limitation)
     made: Lab | None = None
     hardware, profile = Hardware(disks_mib, slow or 0) if vm else None, profile or ("wide" if vm else "default")
     if vm and namespaces:
