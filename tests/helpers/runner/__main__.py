@@ -34,12 +34,18 @@ WITHOUT_NODES: Final = ("-n", "3", *ANY_ORDER, "-m", "not (root or etcd or soak)
 WITH_NODES: Final = ("-n", "2", *FILE_BY_FILE, "-m", "(root or etcd) and not soak")
 
 
+def _refuse_fast(_context: click.Context, _option: click.Parameter, given: bool) -> None:
+    if given:
+        raise click.UsageError("--fast is gone; for the quick tests, run: .venv/bin/pytest")
+
+
 @click.command(context_settings={"help_option_names": ("-h", "--help")})
 @click.option("--strict", is_flag=True, help="Fail if a test is skipped because this machine cannot run it.")
 @click.option("--soak", "in_soak", is_flag=True, help="Run the named parts of the soak, or all parts, and record them.")
 @click.option("--stale", is_flag=True, help="With --soak: run the parts that have not passed with this product yet.")
 @click.option("--list", "only_list", is_flag=True, help="With --soak: show the parts and their last runs. Run nothing.")
 @click.option("--seed", type=click.IntRange(0), metavar="N", help="With --soak: use this seed instead of a new one.")
+@click.option("--fast", is_flag=True, hidden=True, expose_value=False, callback=_refuse_fast)
 @click.argument("names", metavar="[PATH... | --soak [PART]...]", nargs=-1)
 def main(
     *, strict: bool, in_soak: bool, stale: bool, only_list: bool, seed: int | None, names: tuple[str, ...]
