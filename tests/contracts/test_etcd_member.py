@@ -68,7 +68,11 @@ def test_member_settings_that_etcd_would_refuse_are_refused_earlier() -> None:
         replace(SETTINGS, name="n3")
 
 
-def test_configured_etcd_binary_is_preferred_and_a_missing_one_is_reported(tmp_path: Path) -> None:
+def test_configured_etcd_binary_is_preferred_and_a_missing_one_is_reported(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # Without root, the set-up unpacks etcd to where a package has its own.
+    monkeypatch.setattr(f"{find_binary.__module__}.BUNDLED_BINARY", tmp_path / "bundled")
     for name in ("etcd", "other"):
         (tmp_path / name).write_text("#!/bin/sh\n")
         (tmp_path / name).chmod(0o755)
