@@ -407,7 +407,8 @@ PROBLEMS: Final[Messages] = {
         "{node} has stopped {server:SERVER}, which ran outside the cluster with the data of resource {resource}",
         cause="A person or a systemd unit had started it. Such a server would keep running after a failover. This "
         "warning ends after 10 minutes.",
-        remedy="if a unit has started it, disable the unit. For a restart, use: quorate resource restart {resource!q}",
+        remedy="if a unit has started it, disable the unit. Next time, restart it through the cluster: "
+        "quorate resource restart {resource!q}",
     ),
     "unit_requires_proof": Message(
         "{unit:UNIT} requires the proof 'watchdog', because it {reason:REASON}",

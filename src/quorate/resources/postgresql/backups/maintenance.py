@@ -242,8 +242,8 @@ class RepositoryMaintainer:
         """Switch to read-only access. `writer` is empty if the repository belongs to another database."""
         self.is_writer, self._is_gapless, self.backups = False, False, []
         other = (
-            f"{writer} writes to the repository; if this database replaces it, run {TAKE_COMMAND}; "
-            "else set another stanza"
+            f"{writer} writes to the repository; that is right for a rehearsal. Only if this database replaces it, "
+            f"run {TAKE_COMMAND}; for backups of its own, set another stanza"
         )
         self.problem = f"nothing is backed up, because {other if writer else OTHER_DATABASE}"
         await self._repository.set_archiver("discard")

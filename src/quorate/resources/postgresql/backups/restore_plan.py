@@ -96,7 +96,10 @@ def _candidates(catalog: Catalog, writer: Writer | None, target: RestoreTarget) 
 
 def _warnings(record: BackupRecord, writer: Writer | None, ignored: int) -> Iterator[str]:
     if is_reader(record, writer):
-        yield f"{writer_name(writer)} writes to this repository; if this database replaces it, run {TAKE_COMMAND}"
+        yield (
+            f"{writer_name(writer)} writes to this repository; that is right for a rehearsal. "
+            f"Only if this database replaces it, run {TAKE_COMMAND}"
+        )
     if ignored:
         yield (
             f"the restore does not follow timeline {ignored}, because another instance of the database has archived it"
