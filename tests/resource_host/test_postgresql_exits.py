@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import subprocess
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -16,6 +18,7 @@ from real_nodes.postgresql_replicas import (
     ask,
     at,
     change,
+    lines_of,
     three_replicas,
     watch_until,
 )
@@ -25,6 +28,7 @@ from quorate.resources.postgresql.replication import lag
 from quorate.resources.postgresql.server import postmaster
 from quorate.resources.postgresql.server.crash import find_crash, parse_crash
 from quorate.resources.postgresql.server.positions import WalStatus, parse_primary_state
+from quorate.runtime.shell_scripts import shell_command
 from quorate.sdk.memory import MemoryContext
 from quorate.sdk.replicated_type import ReplicaPosition
 from quorate.sdk.resource_type import ResourceFailed
@@ -198,3 +202,42 @@ async def test_collected_log_counts_only_since_the_last_start(tmp_path: Path) ->
     for text, has_crashed in ((killed + ready, False), (20_000 * ready + killed, True)):
         (tmp_path / "today.log").write_text(text)
         assert bool(await find_crash(tmp_path, tmp_path)) == has_crashed
+
+
+def test_slow_stop_kills_silent_clients_but_not_another_server(tmp_path: Path) -> None:
+    """On a node, all servers share one PID namespace. A silent client has the command line of its postmaster."""
+    binary, lock = str(tmp_path / "postgres"), tmp_path / "lock"
+    waits = "echo ready; read line <&3"
+    own = ("sh", "-c", f'exec 3<&0; sh -c "{waits}" "$0"; echo "client: $?"; read line; echo alive', binary)
+    other = ("sh", "-c", f"exec 3<&0; {waits}; echo alive", binary)
+    with contextlib.ExitStack() as stack:
+        servers = [
+            stack.enter_context(subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
+            for argv in (own, other)
+        ]
+        assert [server.stdout and server.stdout.readline() for server in servers] == ["ready\n"] * 2
+        lock.write_text(f"{servers[0].pid}\n")
+        subprocess.run(shell_command(postmaster.KILL_SILENT_CLIENTS, str(lock), binary), check=False)
+        assert [server.communicate("")[0] for server in servers] == ["client: 143\nalive\n", "alive\n"]
+
+
+@pytest.mark.needs("postgresql")
+@pytest.mark.root
+async def test_smart_shutdown_by_hand_fails_the_primary_and_restarts_a_standby(replicas: Replicas) -> None:
+    """Such a server refuses new clients, but waits for the open sessions, and so for those of the cluster."""
+    first, second = replicas[1], replicas[2]
+    await replicas.start(2)
+    for node, replica in ((2, second), (1, first)):
+        await replica._server.query("SELECT 1")
+        data = replica._server.settings.data_folder
+        assert (await replica._server.run("pg_ctl", "stop", "-D", data, "-m", "smart", "--no-wait")).exit_code == 0
+        async with asyncio.timeout(TIMEOUT_S):
+            while "shutting down" not in await ask(node, "SELECT 1"):
+                pass
+        if replica is second:
+            await watch_until(second, 2, "SELECT 40 + 2", "42")
+    assert not await first.looks_alive()
+    with pytest.raises(ResourceFailed, match="refuses new clients"):
+        await first.is_alive()
+    await first.offline()
+    assert "did not stop in time" not in lines_of(first)

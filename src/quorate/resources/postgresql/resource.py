@@ -384,6 +384,8 @@ class Postgresql(ReplicatedType):
         found = await self._directories.inspect(self._server.settings)
         if not found.usable:  # PostgreSQL itself notices missing data only after a minute
             return "somebody has promoted it" if found.has_diverged else "its data are missing"
+        if found.is_shutting_down:
+            return "somebody has begun to shut it down"
         wanted, primary = self.read_settings(Settings), self._followed
         if self._has_other_port and primary is not None and await self._rebuilder.responds_at(primary, wanted):
             return "the primary uses another port"
@@ -591,9 +593,10 @@ class Postgresql(ReplicatedType):
             and not self._disk_check.fault()
             and await self._server.accepts_clients(LOOKS_ALIVE_TIMEOUT_S)
         )
-        return (
-            accepts and (await self._directories.inspect(self._server.settings)).usable and not await self._disk.check()
-        )
+        if not accepts:
+            return False
+        found = await self._directories.inspect(self._server.settings)
+        return found.usable and not found.is_shutting_down and not await self._disk.check()
 
     @override
     async def is_alive(self) -> bool:
@@ -613,8 +616,11 @@ class Postgresql(ReplicatedType):
         return True
 
     async def _check_server(self) -> None:
-        if not (await self._directories.inspect(self._server.settings)).usable:
+        found = await self._directories.inspect(self._server.settings)
+        if not found.usable:
             raise ResourceFailed(f"the data in {self._server.settings.data_folder} are missing")
+        if found.is_shutting_down:
+            raise ResourceFailed("PostgreSQL refuses new clients, because somebody has begun to shut it down")
         if not await self._server.accepts_clients(IS_ALIVE_TIMEOUT_S):
             raise ResourceFailed("the main process of PostgreSQL hangs, so clients cannot connect")
         if fault := await self._server.listening_fault():

@@ -45,6 +45,8 @@ class DataDirectory(LocalValue, kw_only=True):
     """False if an initdb or a copy of the data has not finished."""
     has_diverged: bool = False
     """True if the data have changes that no primary of the cluster made, for example after a manual `pg_promote`."""
+    is_shutting_down: bool = False
+    """True if the lock file says so. After SIGTERM, a server refuses new clients and waits for the open sessions."""
 
     @property
     def usable(self) -> bool:
@@ -84,7 +86,10 @@ class Directories:
             self.version = version
             mark, signal = (Path(settings.data_folder, name).exists() for name in (STANDBY_MARKER, "standby.signal"))
             return DataDirectory(
-                version=version, is_complete=is_complete, has_diverged=is_complete and mark and not signal
+                version=version,
+                is_complete=is_complete,
+                has_diverged=is_complete and mark and not signal,
+                is_shutting_down=_is_shutting_down(settings),
             )
 
         try:
@@ -255,6 +260,15 @@ def data_version(settings: Settings) -> str:
         return read_head(f"{settings.data_folder}/PG_VERSION", 10).decode(errors="replace").strip()
     except (FileNotFoundError, NotADirectoryError):
         return ""
+
+
+def _is_shutting_down(settings: Settings) -> bool:
+    """Read the postmaster's status from the eighth line of its lock file (`pidfile.h` of PostgreSQL)."""
+    try:
+        lines = read_head(f"{settings.data_folder}/postmaster.pid", 16_384).split(b"\n")
+    except OSError:
+        return False
+    return lines[7:8] == [b"stopping"]
 
 
 def _entries(directory: Path) -> list[Path]:
