@@ -15,7 +15,8 @@ TIMEOUT_S = 300.0
 
 def build_package(directory: Path, version: str, *options: str, sources: Path = ROOT) -> Path:
     """Build a package of this version in the folder, and return its path."""
-    return Path(output_of(sources / "packaging/build", "--to", directory, "--version", version, *options))
+    build = ("env", f"PYTHONPATH={sources}/src", sources / "packaging/build")  # an older release has other modules
+    return Path(output_of(*build, "--to", directory, "--version", version, *options))
 
 
 def bundled_etcd() -> Path:
