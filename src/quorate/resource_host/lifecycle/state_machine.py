@@ -312,7 +312,7 @@ def _tick(resource: HostedResource, now_s: float) -> Step:
     if due_s is None or now_s < due_s:
         return resource, ()
     if resource.phase is Phase.ONLINE:
-        # If both checks are due, only is-alive runs. A missed check is not made up (behaviours 04 §7).
+        # If both checks are due, only is-alive runs. A missed check is skipped (behaviours 04 §7).
         poll = Poll.IS_ALIVE if now_s >= resource.next_is_alive_s else Poll.LOOKS_ALIVE
         return replace(resource, polling=poll), (CallPoll(poll),)
     silence = f"no progress for {resource.intervals.pending_s:g} s"
